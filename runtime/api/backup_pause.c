@@ -9,13 +9,10 @@
 
 static int begin_pause(struct server *s, int64_t ms, int64_t *number, struct err *e)
 {
-    int rc = node_role_check_backup(s, e);
-
-    if (rc == 0)
-        rc = fs_gate_pause(server_home(s)->gate, ms, number, e);
-    if (rc == 0)
-        node_role_begin_pause(s, ms);
-    return rc;
+    TRY(node_role_check_backup(s, e));
+    TRY(fs_gate_pause(server_home(s)->gate, ms, number, e));
+    node_role_begin_pause(s, ms);
+    return 0;
 }
 
 static int end_pause(struct server *s, int64_t number, struct err *e)

@@ -104,10 +104,7 @@ int broker_call_send(struct broker_call *d, int key, int version, const void *re
 {
     if (!fast_path("local_calls"))
         return send_over_tcp(d, key, version, request, response, e);
-    int rc = local_call_prepare(&d->local, key, version, request, response, e);
-
-    if (rc != 0)
-        return rc;
+    TRY(local_call_prepare(&d->local, key, version, request, response, e));
     local_call_run(&d->local);
     return broker_call_result(d, e);
 }

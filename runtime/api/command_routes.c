@@ -105,7 +105,7 @@ static void respond_pending(struct command_call *x)
 {
     const struct command_lookup *q = &x->waiter.lookup;
     struct http_answer *a = &x->call->answer;
-    struct buf location = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf location = BUF_EMPTY;
 
     buf_printf(&location, "/v1/jobs/%s/results?key=", x->waiter.job);
     http_escape(q->key, &location);
@@ -122,7 +122,6 @@ static void respond_pending(struct command_call *x)
     json_put_text(&a->body, "location", buf_cstr(&location));
     put_position(x, x->waiter.append.topic, q->offset);
     buf_append_str(&a->body, "}\n");
-    buf_deinit(&location);
 }
 
 static void respond_unknown(struct command_call *x, const char *why)
@@ -275,7 +274,6 @@ static int add_param(struct entity_command *command, const struct route_param *p
 static int read_params(struct http_call *c, struct entity_command *command, struct err *e)
 {
     struct route_match m = command_path_params(c);
-    int rc = 0;
 
     if (c->raw.n > COMMAND_BYTES_MAX) {
         return err_set(e, LEAT_ETOOBIG, "the body has %zu bytes, and a command is limited to %d",
@@ -288,17 +286,17 @@ static int read_params(struct http_call *c, struct entity_command *command, stru
     if (!value_is_nil(&command->params) && !value_is_object(&command->params)) {
         return err_set(e, LEAT_EINVAL, "the body must be an object with the command's parameters");
     }
-    for (size_t i = 0; i < m.n && rc == 0; i++) {
+    for (size_t i = 0; i < m.n; i++) {
         if (!bytes_is_utf8(m.params[i].text)) {
-            rc = err_set(e, LEAT_EINVAL, "%.*s in the path is not UTF-8",
-                         BYTES_FMT(m.params[i].name));
+            return err_set(e, LEAT_EINVAL, "%.*s in the path is not UTF-8",
+                           BYTES_FMT(m.params[i].name));
         } else if (bytes_eq_str(m.params[i].name, "id")) {
             command->id = m.params[i].text;
         } else {
-            rc = add_param(command, &m.params[i], &c->arena, e);
+            TRY(add_param(command, &m.params[i], &c->arena, e));
         }
     }
-    return rc;
+    return 0;
 }
 
 static int refuse_name(const struct plan_commands *all, const char *job, const char *name,

@@ -123,10 +123,7 @@ static int list(struct broker_call *d, struct err *e)
     json_put_open(d->out, "items", '[');
     for (bool more = true; more && n <= limit;) {
         struct describe_groups *part;
-        int rc = describe_groups_page(d->broker, after, limit + READ_AHEAD, &part, e);
-
-        if (rc != 0)
-            return rc;
+        TRY(describe_groups_page(d->broker, after, limit + READ_AHEAD, &part, e));
         more = part->more;
         if (more)
             after = arena_copy(d->arena, part->groups[part->n - 1].id);
@@ -315,19 +312,16 @@ static int plan_choice(struct reset *r, const struct value *choice, const char *
 
     if (!http_require(d->call, PERMIT_READ_TOPIC, bytes_str(name)))
         return LEAT_EINVAL;
-    int rc = broker_call_find_topic(d, name, &t, e);
-
-    if (rc == 0 && only.type == VALUE_INT)
-        rc = broker_call_check_partition(&t, only.i, e);
-    if (rc != 0)
-        return rc;
+    TRY(broker_call_find_topic(d, name, &t, e));
+    if (only.type == VALUE_INT)
+        TRY(broker_call_check_partition(&t, only.i, e));
     int32_t first = only.type == VALUE_INT ? (int32_t)only.i : 0;
     int32_t end = only.type == VALUE_INT ? first + 1 : t.n_partitions;
 
-    for (int32_t p = first; rc == 0 && p < end; p++)
-        rc = plan_move(r, t.id, (struct move){.topic = name, .partition = p},
-                       own != NULL ? own : to, e);
-    return rc;
+    for (int32_t p = first; p < end; p++)
+        TRY(plan_move(r, t.id, (struct move){.topic = name, .partition = p}, own != NULL ? own : to,
+                      e));
+    return 0;
 }
 
 static int plan(struct reset *r, struct err *e)
@@ -356,14 +350,13 @@ static int plan(struct reset *r, struct err *e)
 
 static int refuse_members(const struct described_group *g, struct err *e)
 {
-    struct buf names = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf names = BUF_EMPTY;
 
     for (size_t i = 0; i < g->n_members; i++)
         buf_printf(&names, "%s%.*s at %.*s", i > 0 ? ", " : "", BYTES_FMT(g->members[i].client_id),
                    BYTES_FMT(g->members[i].host));
     err_set(e, LEAT_EEXISTS, "a group cannot be reset while it has members; stop them first: %s",
             buf_cstr(&names));
-    buf_deinit(&names);
     return LEAT_EEXISTS;
 }
 

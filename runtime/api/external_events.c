@@ -2,6 +2,7 @@
 #include "runtime/api/external_events.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/base/early_return.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/browse/record_json.h"
@@ -68,7 +69,7 @@ static void keep_if_matches(struct event_scan *s, const struct kafka_message *m,
 static int read_range(struct event_scan *s, int64_t from, struct err *e)
 {
     int64_t heard_ms = now_ms();
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     struct kafka_message m;
 
     kafka_add(s->client, s->topic, 0, from);
@@ -87,7 +88,6 @@ static int read_range(struct event_scan *s, int64_t from, struct err *e)
                          "the cluster sends no records; `leat status` shows its state");
         }
     }
-    arena_deinit(&a);
     return rc < 0 ? rc : 0;
 }
 
@@ -110,7 +110,7 @@ static void put_range(struct event_scan *s, int64_t from, struct buf *out)
 
 static int set_bounds(struct event_scan *s, const char *after, struct err *e)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     struct kafka_topic *t = NULL;
     size_t n = 0;
     int32_t partition = 0;
@@ -127,7 +127,6 @@ static int set_bounds(struct event_scan *s, const char *after, struct err *e)
             rc = err_set(e, LEAT_EINVAL, "\"%.80s\" is not the `next` of this search", after);
         }
     }
-    arena_deinit(&a);
     return rc;
 }
 

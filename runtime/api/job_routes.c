@@ -68,7 +68,7 @@ static void list_jobs(struct http_call *c)
 
 static void put_description(const struct plan *p, const struct plan_node *n, struct buf *out)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     explain_call(p, n, &text);
     json_put_text(out, "what", buf_cstr(&text));
@@ -79,7 +79,6 @@ static void put_description(const struct plan *p, const struct plan_node *n, str
     buf_clear(&text);
     explain_details(p, n, &text);
     json_put_text(out, "details", buf_cstr(&text) + strspn(buf_cstr(&text), " "));
-    buf_deinit(&text);
 }
 
 // Returns how many records an operator has filtered out; 0 for an operator that buffers records.
@@ -163,8 +162,8 @@ static void put_counts(struct http_call *c, const struct hosted_job *j, struct r
 static void put_params(const struct plan_command *command, struct buf *out)
 {
     const struct type *params = command->params.type;
-    struct arena a = {0};
-    struct buf text = BUF_EMPTY;
+    SCOPED(arena_deinit) struct arena a = {0};
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     json_put_open(out, "params", '[');
     for (size_t i = 0; params != NULL && i < params->n_fields; i++) {
@@ -182,8 +181,6 @@ static void put_params(const struct plan_command *command, struct buf *out)
         json_put_close(out, '}');
     }
     json_put_close(out, ']');
-    arena_deinit(&a);
-    buf_deinit(&text);
 }
 
 static void put_commands(const struct plan_commands *all, struct buf *out)

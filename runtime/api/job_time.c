@@ -12,11 +12,10 @@ static int set_back_time(struct http_call *c, struct hosted_job *j, struct err *
                                  .accepts = http_bool(c, "accept"),
                                  .dry_run = http_bool(c, "dry_run")};
     struct time_action_result result;
-    int rc = time_action_run(j, &action, &result, e);
 
-    if (rc == 0)
-        time_action_json(j, &result, &c->answer.body);
-    return rc;
+    TRY(time_action_run(j, &action, &result, e));
+    time_action_json(j, &result, &c->answer.body);
+    return 0;
 }
 
 const struct http_route route_job_time = {

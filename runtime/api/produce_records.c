@@ -336,11 +336,9 @@ static int take_batch(struct append *a, struct queue *q, struct bytes *out, stru
         q->first = q->first->next;
         q->n_sent++;
     } while (q->first != NULL && batch_has_room(a, q->first));
-    int rc = batch_builder_finish(&a->batch, CODEC_NONE, out, e);
-
-    if (rc == 0)
-        *out = arena_copy(a->request->arena, *out);
-    return rc;
+    TRY(batch_builder_finish(&a->batch, CODEC_NONE, out, e));
+    *out = arena_copy(a->request->arena, *out);
+    return 0;
 }
 
 // Builds the next request, with one batch for every partition that has records left.
@@ -395,7 +393,7 @@ static int round_settle(struct append *a, struct err *e)
 static void put_positions(const struct append *a, int64_t n_records)
 {
     const struct broker_call *d = a->request;
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     for (int32_t p = 0; p < d->topic.n_partitions; p++)
         if (a->queues[p].end > 0)
@@ -403,7 +401,6 @@ static void put_positions(const struct append *a, int64_t n_records)
                        text.n > 0 ? ',' : ':', p, (long long)a->queues[p].end - 1);
     json_put_text(d->out, "positions", buf_cstr(&text));
     json_put_int(d->out, "records", n_records);
-    buf_deinit(&text);
 }
 
 static void put_success(const struct append *a)

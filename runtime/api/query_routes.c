@@ -152,10 +152,9 @@ static int read_request(struct http_call *c, struct query_request *q, struct err
                        SQL_REQUEST_BYTES_MAX >> 10);
     if (limit < 1 || limit > SQL_ROWS_MAX)
         return err_set(e, LEAT_EINVAL, "limit must be between 1 and %d", SQL_ROWS_MAX);
-    int rc = read_json_columns(c, q, e);
-    if (rc == 0)
-        rc = read_export_options(c, q, e);
-    return rc == 0 ? read_params(c, q, e) : rc;
+    TRY(read_json_columns(c, q, e));
+    TRY(read_export_options(c, q, e));
+    return read_params(c, q, e);
 }
 
 static void serve_in_shard(struct http_call *c, const char *job, struct query_request *q)

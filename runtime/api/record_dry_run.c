@@ -199,7 +199,7 @@ static void put_results(const struct dry_node *n, struct buf *out)
 static void put_operator(const struct evidence *ev, int node, struct buf *out)
 {
     struct verdict_finding f = record_effect_at(ev, node);
-    struct buf what = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf what = BUF_EMPTY;
 
     explain_call(ev->plan, &ev->plan->nodes[node], &what);
     json_put_open(out, NULL, '{');
@@ -210,7 +210,6 @@ static void put_operator(const struct evidence *ev, int node, struct buf *out)
     json_put_text(out, "does", f.sentence);
     put_results(&ev->run.nodes[node], out);
     json_put_close(out, '}');
-    buf_deinit(&what);
 }
 
 static void put_verdict(const struct evidence *ev, struct buf *out)
@@ -241,22 +240,20 @@ static int try_record(struct http_call *c, struct hosted_job *j, struct err *e)
                           .plan = j->plan,
                           .topic = http_text(c, "topic"),
                           .expect = http_text(c, "expect")};
-    int rc = gather(c, j, &ev, e);
 
-    if (rc == 0) {
-        struct script_options like = server_settings(api_server(c))->script;
+    TRY(gather(c, j, &ev, e));
+    struct script_options like = server_settings(api_server(c))->script;
 
-        like.shard_index = j->shard;
-        bool has_file = server_job_has_file(api_server(c), j);
-        struct plan *saved = has_file ? preview_load(j->file, &like, e) : NULL, *matched = NULL;
-        if (saved != NULL && saved->is_automatic && j->db != NULL)
-            (void)!deployment_load_matched(saved, j->db, &matched, &(struct err){0});
-        ev.saved = !has_file ? j->plan : matched != NULL ? matched : saved;
-        put_verdict(&ev, &c->answer.body);
-        plan_free(matched);
-        plan_free(saved);
-    }
-    return rc;
+    like.shard_index = j->shard;
+    bool has_file = server_job_has_file(api_server(c), j);
+    struct plan *saved = has_file ? preview_load(j->file, &like, e) : NULL, *matched = NULL;
+    if (saved != NULL && saved->is_automatic && j->db != NULL)
+        (void)!deployment_load_matched(saved, j->db, &matched, &(struct err){0});
+    ev.saved = !has_file ? j->plan : matched != NULL ? matched : saved;
+    put_verdict(&ev, &c->answer.body);
+    plan_free(matched);
+    plan_free(saved);
+    return 0;
 }
 
 // Returns the shard that reads the record, or -1 if the request does not determine one.

@@ -123,35 +123,29 @@ struct feed {
 
 static int send_event(struct http_stream *stream, struct feed *f, struct err *e)
 {
-    struct buf page = BUF_EMPTY, id = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf page = BUF_EMPTY, id = BUF_EMPTY;
     int rc = put_page(f->search, NULL, &page, e);
 
     if (rc == 0 && search_progress(f->search).searched != f->searched) {
         search_cursor(f->search, &id);
         http_stream_send(stream, "records", buf_cstr(&id), buf_bytes(&page));
     }
-    buf_deinit(&page);
-    buf_deinit(&id);
     return rc;
 }
 
 static int send_rows(struct http_stream *stream, struct feed *f, struct err *e)
 {
-    struct buf items = BUF_EMPTY, rows = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf items = BUF_EMPTY, rows = BUF_EMPTY;
 
     if (f->searched < 0 && f->format == HTTP_CSV)
         http_rows_heading(columns, ARRAY_LEN(columns), &rows);
     buf_append_byte(&items, '[');
-    int rc = search_step(f->search, &items, e);
-
+    TRY(search_step(f->search, &items, e));
     json_put_close(&items, ']');
-    if (rc == 0)
-        rc = http_rows_write(f->format, buf_bytes(&items), columns, ARRAY_LEN(columns), &rows, e);
-    if (rc == 0 && rows.n > 0)
+    TRY(http_rows_write(f->format, buf_bytes(&items), columns, ARRAY_LEN(columns), &rows, e));
+    if (rows.n > 0)
         http_stream_write(stream, buf_bytes(&rows));
-    buf_deinit(&items);
-    buf_deinit(&rows);
-    return rc;
+    return 0;
 }
 
 static int64_t feed_step(struct http_stream *stream, void *arg)
@@ -257,10 +251,8 @@ static int download(struct broker_call *d, struct err *e)
 {
     struct batch_record r = {0};
     int32_t partition = 0;
-    int rc = read_record(d, &partition, &r, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(read_record(d, &partition, &r, e));
     d->call->answer.type = d->call->route->type;
     http_answer_header(&d->call->answer, "Content-Disposition",
                        "attachment; filename=\"%s-%d-%lld.bin\"", d->topic.name, partition,

@@ -266,14 +266,12 @@ static int put_against(struct http_call *c, struct rest_client *k,
     struct buf *out = &c->answer.body;
     const struct schema *older, *newer;
     struct rest_client_schema other;
-    int rc = fetch(c, k, "against", &other, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(fetch(c, k, "against", &other, e));
     json_put_open(out, "against", '{');
     rest_client_put_schema(&other, out);
     json_put_close(out, '}');
-    rc = rest_client_parse(k, &other, &older, e);
+    int rc = rest_client_parse(k, &other, &older, e);
     if (rc == 0)
         rc = rest_client_parse(k, shown, &newer, e);
     if (rc == 0)
@@ -288,10 +286,9 @@ static int show(struct http_call *c, struct rest_client *k, struct err *e)
     struct buf *out = &c->answer.body;
     struct rest_client_subject subject;
     struct rest_client_schema shown;
-    int rc = fetch(c, k, "version", &shown, e);
 
-    if (rc == 0)
-        rc = rest_client_subject(k, http_text(c, "subject"), &subject, e);
+    TRY(fetch(c, k, "version", &shown, e));
+    int rc = rest_client_subject(k, http_text(c, "subject"), &subject, e);
     if (rc != 0)
         return rc;
     json_put_open(out, NULL, '{');

@@ -64,10 +64,8 @@ static int run_merge(struct export_source *source, const struct query_request *q
                      struct query_answer *out, struct err *e)
 {
     struct merge_call *x = container_of(source, struct merge_call, source);
-    int rc = query_merge(&x->merge, q, a, out, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(query_merge(&x->merge, q, a, out, e));
     x->named.one = x->merge.one;
     http_answer_header(&x->call->answer, "Leat-Job", "%s@%d", x->merge.job, x->merge.version);
     fanout_put_missing(x->call, missing_shards(x->call, &x->merge));

@@ -39,26 +39,24 @@ static void subscriber_deinit(struct subscribers *s, struct subscriber *u)
 // Sends the last status, or one that is made for the subscriber. Returns false if it has gone.
 static bool send_status(struct subscribers *s, struct monitor *m, const struct subscriber *u)
 {
-    struct buf own = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf own = BUF_EMPTY;
 
     if (u->limited != NULL)
         status_write(m, u->limited, "", &own);
     bool open = http_stream_send(u->stream, "status", NULL,
                                  buf_bytes(u->limited != NULL ? &own : &s->status));
 
-    buf_deinit(&own);
     return open;
 }
 
 static void send_problem(struct subscribers *s, const struct problem *p)
 {
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
 
     problem_write(p, &json);
     for (const struct subscriber *u = s->list; u < s->list + s->n; u++)
         if (u->limited == NULL || status_shows_problem(u->limited, p))
             (void)http_stream_send(u->stream, "problem", NULL, buf_bytes(&json));
-    buf_deinit(&json);
 }
 
 static void renew(struct subscribers *s)

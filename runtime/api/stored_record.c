@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/api/stored_record.h"
 
+#include "runtime/base/early_return.h"
 #include "runtime/browse/topic_search.h"
 #include "runtime/base/limits.h"
 #include "runtime/client/kafka/client.h"
@@ -42,11 +43,9 @@ static int read_client(struct kafka_client *c, struct dry_run *d, struct err *e)
     struct kafka_topic *t;
     struct kafka_message m = {.partition = d->partition, .offset = d->record.offset};
     size_t n;
-    int rc = kafka_topics(c, (const char *)d->topic.p, d->arena, &t, &n, e);
 
-    if (rc != 0)
-        return rc;
-    rc = kafka_await_record(c, t, until_ms, d->arena, &m, e);
+    TRY(kafka_topics(c, (const char *)d->topic.p, d->arena, &t, &n, e));
+    int rc = kafka_await_record(c, t, until_ms, d->arena, &m, e);
     if (rc == KAFKA_NOTHING)
         return err_set(e, LEAT_ECONNECT, "timed out waiting for the record from the cluster");
     if (rc < 0)
@@ -60,11 +59,9 @@ static int read_external(const struct external_config *external, struct dry_run 
 {
     struct kafka_options o = {.access = external->access, .role = KAFKA_CONSUMER};
     struct kafka_client *c;
-    int rc = kafka_open(&c, &o, e);
 
-    if (rc != 0)
-        return rc;
-    rc = read_client(c, d, e);
+    TRY(kafka_open(&c, &o, e));
+    int rc = read_client(c, d, e);
     kafka_close(c);
     return rc;
 }

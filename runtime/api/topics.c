@@ -290,10 +290,7 @@ static int put_settings(struct broker_call *d, struct err *e)
         json_put_raw(d->out, "settings", BYTES_LIT("[]"));
         return 0;
     }
-    int rc = broker_call_send(d, WIRE_DESCRIBE_CONFIGS, 4, &q, &res, e);
-
-    if (rc != 0)
-        return rc;
+    TRY(broker_call_send(d, WIRE_DESCRIBE_CONFIGS, 4, &q, &res, e));
     json_put_open(d->out, "settings", '[');
     for (int32_t i = 0; i < res.results.items->configs.n; i++) {
         const struct describe_configs_response_config *c = &res.results.items->configs.items[i];
@@ -397,10 +394,7 @@ static int configure(struct broker_call *d, const struct topic_request *w, struc
         all[i].value = w->settings[i].value;
         all[i].config_operation = bytes_is_null(all[i].value) ? OPERATION_DELETE : OPERATION_SET;
     }
-    int rc = broker_call_send(d, WIRE_INCREMENTAL_ALTER_CONFIGS, 1, &q, &res, e);
-
-    if (rc != 0)
-        return rc;
+    TRY(broker_call_send(d, WIRE_INCREMENTAL_ALTER_CONFIGS, 1, &q, &res, e));
     return broker_call_error(res.responses.items->error_code, res.responses.items->error_message,
                              e);
 }
@@ -411,30 +405,26 @@ static int grow(struct broker_call *d, int32_t n_partitions, struct err *e)
         .name = bytes_str(d->topic.name), .count = n_partitions, .assignments.n = -1};
     struct create_partitions_request q = {.topics = {1, &topic}, .timeout_ms = CHANGE_MS};
     struct create_partitions_response res;
-    int rc = broker_call_send(d, WIRE_CREATE_PARTITIONS, 3, &q, &res, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(broker_call_send(d, WIRE_CREATE_PARTITIONS, 3, &q, &res, e));
     return broker_call_error(res.results.items->error_code, res.results.items->error_message, e);
 }
 
 static int change(struct broker_call *d, struct err *e)
 {
     struct topic_request w;
-    int rc = read_request(d, &w, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(read_request(d, &w, e));
     if ((w.n_settings > 0) == (w.n_partitions > 0))
         return err_set(e, LEAT_EINVAL, "give either settings or a number of partitions");
     if (!http_require(d->call, w.n_settings > 0 ? PERMIT_ALTER_CONFIGS : PERMIT_ALTER_TOPIC,
                       bytes_str(d->topic.name)))
         return LEAT_EINVAL;
     if (w.n_settings > 0)
-        rc = configure(d, &w, e);
+        TRY(configure(d, &w, e));
     else if (w.n_partitions != d->topic.n_partitions)
-        rc = grow(d, w.n_partitions, e);
-    return rc != 0 ? rc : show_updated(d, e);
+        TRY(grow(d, w.n_partitions, e));
+    return show_updated(d, e);
 }
 
 static int drop(struct broker_call *d, struct err *e)
@@ -442,10 +432,8 @@ static int drop(struct broker_call *d, struct err *e)
     struct bytes name = bytes_str(d->topic.name);
     struct delete_topics_request q = {.topic_names = {1, &name}, .timeout_ms = CHANGE_MS};
     struct delete_topics_response res;
-    int rc = broker_call_send(d, WIRE_DELETE_TOPICS, 5, &q, &res, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(broker_call_send(d, WIRE_DELETE_TOPICS, 5, &q, &res, e));
     json_put_open(d->out, NULL, '{');
     json_put_text(d->out, "deleted", d->topic.name);
     json_put_close(d->out, '}');

@@ -19,11 +19,9 @@ int api_client_open_data(struct api_client *q, const char *data_dir, struct err 
     struct admin admin;
 
     *q = (struct api_client){.root = VALUE_OF_MISSING};
-    int rc = admin_read(data_dir, &q->arena, &admin, e);
-
-    if (rc == 0)
-        q->at = (struct endpoint){.address = admin.http, .token = admin.token};
-    return rc;
+    TRY(admin_read(data_dir, &q->arena, &admin, e));
+    q->at = (struct endpoint){.address = admin.http, .token = admin.token};
+    return 0;
 }
 
 void api_client_close(struct api_client *q)
@@ -34,12 +32,11 @@ void api_client_close(struct api_client *q)
 const char *api_client_path(struct api_client *q, const char *before, struct bytes name,
                             const char *after)
 {
-    struct buf escaped = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf escaped = BUF_EMPTY;
 
     http_escape(name, &escaped);
     const char *path = arena_printf(&q->arena, "%s%s%s", before, buf_cstr(&escaped), after);
 
-    buf_deinit(&escaped);
     return path;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/completion_candidates.h"
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/array.h"
 
@@ -17,11 +18,10 @@ void candidates_deinit(struct candidates *o)
 
 static bool is_plain(struct bytes word)
 {
-    struct buf shown = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf shown = BUF_EMPTY;
 
     escape_append(&shown, word, ESCAPE_LINE);
     bool plain = shown.n == word.n;
-    buf_deinit(&shown);
     return plain;
 }
 

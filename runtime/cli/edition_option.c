@@ -38,10 +38,9 @@ int edition_of_project(void)
 
 void edition_notes_print(const struct plan *p)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     for (const struct edition_note *n = edition_notes(p, &a); n != NULL; n = n->next)
         if (n->is_warning)
             terminal_warning(CODE("edition-harmful"), "%s", n->text);
-    arena_deinit(&a);
 }

@@ -62,13 +62,10 @@ int external_config_build(const struct args *a, const struct settings_kafka *k, 
                                     .every_ms = k->every_ms,
                                     .at_least_once = k->at_least_once,
                                     .create = !k->never_create};
-    int rc = external_config_access(k, arena, &out->access, e);
-
-    if (rc == 0)
-        rc = client_options(a, "--kafka", arena, &out->access, e);
-    if (rc == 0)
-        rc = check_brokers(out->access.brokers, arena, e);
-    return rc == 0 ? check_prefix(out->prefix, e) : rc;
+    TRY(external_config_access(k, arena, &out->access, e));
+    TRY(client_options(a, "--kafka", arena, &out->access, e));
+    TRY(check_brokers(out->access.brokers, arena, e));
+    return check_prefix(out->prefix, e);
 }
 
 const char *external_absolute_path(const char *path, struct arena *arena)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/base/edited_text.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/io/file.h"
@@ -78,7 +79,7 @@ static char *split(char *message, const char **file, long *line)
 
 void diagnostic_print(const char *file, const char *severity, struct bytes message)
 {
-    struct buf copy = BUF_EMPTY, source = BUF_EMPTY, out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf copy = BUF_EMPTY, source = BUF_EMPTY, out = BUF_EMPTY;
     long line = 1, column = 1;
 
     buf_append_bytes(&copy, message);
@@ -97,19 +98,15 @@ void diagnostic_print(const char *file, const char *severity, struct bytes messa
     buf_printf(&out, ":%ld:%ld: %s: ", line, column, severity);
     escape_append(&out, bytes_str(text), ESCAPE_LINE);
     puts(buf_cstr(&out));
-    buf_deinit(&copy);
-    buf_deinit(&source);
-    buf_deinit(&out);
 }
 
 void diagnostics_print(const char *file, const struct diagnostics *list)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     for (size_t i = 0; i < list->n; i++) {
         buf_clear(&text);
         diagnostic_write(&list->items[i], &text);
         diagnostic_print(file, "warning", buf_bytes(&text));
     }
-    buf_deinit(&text);
 }

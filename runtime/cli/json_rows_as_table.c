@@ -25,19 +25,18 @@ struct value_array json_rows_of(struct value array, struct arena *arena)
 
 struct bytes json_rows_cell_text(struct value v, struct arena *arena)
 {
-    struct buf b = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf b = BUF_EMPTY;
 
     if (cell_text_append(&v, &b, NULL) != 0)
         buf_clear(&b);
     struct bytes text = arena_copy(arena, b.n > 0 ? buf_bytes(&b) : BYTES_LIT(""));
 
-    buf_deinit(&b);
     return text;
 }
 
 static void add_summary(struct table_print *t, struct value_array all)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     for (size_t i = 0; i < all.n && all.items[i].type == VALUE_TEXT; i++)
         buf_printf(&text, "%s%.*s", i > 0 ? ", " : "", BYTES_FMT(all.items[i].s));
@@ -45,7 +44,6 @@ static void add_summary(struct table_print *t, struct value_array all)
         table_print_cell(t, buf_bytes(&text), false);
     else
         table_print_number(t, (int64_t)all.n);
-    buf_deinit(&text);
 }
 
 static void add_duration(struct table_print *t, int64_t ms)
@@ -91,7 +89,7 @@ static void print_table(const struct args *a, struct value_array rows, const cha
 void json_rows_print(const struct args *a, struct value whole, struct value rows,
                      const char *const *columns)
 {
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
 
     if (args_has(a, "--json")) {
         terminal_write(stdout, json_rows_cell_text(whole, &arena));
@@ -99,14 +97,13 @@ void json_rows_print(const struct args *a, struct value whole, struct value rows
     } else {
         print_table(a, json_rows_of(rows, &arena), columns, &arena);
     }
-    arena_deinit(&arena);
 }
 
 void json_rows_print_text(const struct args *a, struct bytes json, const char *const *columns)
 {
     bool is_array = bytes_starts(json, BYTES_LIT("["));
     struct value_array rows = {0};
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     size_t cap = 0;
 
     if (args_has(a, "--json")) {
@@ -124,7 +121,6 @@ void json_rows_print_text(const struct args *a, struct bytes json, const char *c
     }
     print_table(a, is_array ? json_rows_of(rows.items[0], &arena) : rows, columns, &arena);
     heap_free(rows.items);
-    arena_deinit(&arena);
 }
 
 void json_rows_put_open(struct buf *out)

@@ -62,18 +62,17 @@ struct table_style output_style(const struct args *a)
 void output_table(const struct args *a, struct table_print *t)
 {
     struct table_style style = output_style(a);
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     table_print_append(t, &style, &text);
     output_page(a, buf_bytes(&text));
-    buf_deinit(&text);
 }
 
 // Line wrapping is disabled while drawing, so that each line takes one row.
 void output_redraw(int *lines, struct bytes text, const char *footer)
 {
     int room = terminal_height(stdout) - 3, n = 0;
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     if (*lines > 0)
         buf_printf(&out, "\x1b[%dA", *lines);
@@ -88,7 +87,6 @@ void output_redraw(int *lines, struct bytes text, const char *footer)
     *lines = n > room ? room + 2 : n + 1;
     fwrite(out.p, 1, out.n, stdout);
     fflush(stdout);
-    buf_deinit(&out);
 }
 
 static bool fills_screen(struct bytes text)
@@ -159,9 +157,8 @@ static bool user_confirms(const char *what)
 
 int output_confirm(const struct args *a, struct err *e, const char *fmt, ...)
 {
-    struct buf what = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf what = BUF_EMPTY;
     va_list ap;
-    int rc = 0;
 
     if (args_has(a, "--yes"))
         return 0;
@@ -169,9 +166,8 @@ int output_confirm(const struct args *a, struct err *e, const char *fmt, ...)
     buf_vprintf(&what, fmt, ap);
     va_end(ap);
     if (!can_ask())
-        rc = err_set(e, LEAT_EUSAGE, "this %s; pass --yes to confirm", buf_cstr(&what));
+        return err_set(e, LEAT_EUSAGE, "this %s; pass --yes to confirm", buf_cstr(&what));
     else if (!user_confirms(buf_cstr(&what)))
-        rc = err_set(e, LEAT_ECANCELED, "nothing was changed");
-    buf_deinit(&what);
-    return rc;
+        return err_set(e, LEAT_ECANCELED, "nothing was changed");
+    return 0;
 }

@@ -110,7 +110,7 @@ static void cache_range(struct checked_file *f, uint32_t first, struct bytes val
 static bool ask_server(const char *instance, const char *name, uint32_t first, struct arena *a,
                        struct bytes *values)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
 
     if (admin_is_stale(check.data_dir))
@@ -131,7 +131,6 @@ static bool ask_server(const char *instance, const char *name, uint32_t first, s
     const char *text = rc == 0 ? json_get_text(&q.root, "checksums", NULL, &q.arena) : NULL;
     bool has_values = text != NULL && base64_read(bytes_str(text), a, values);
 
-    api_client_close(&q);
     return has_values;
 }
 
@@ -147,12 +146,11 @@ static bool fetch(struct checked_file *f, uint32_t page)
 {
     uint32_t first = page - (page - 1) % COPY_CHECKSUMS_MAX;
     struct bytes values = BYTES_NULL;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     bool has_values = ask_server(f->instance, f->name, first, &a, &values);
 
     if (has_values)
         cache_range(f, first, values, page);
-    arena_deinit(&a);
     return has_values;
 }
 

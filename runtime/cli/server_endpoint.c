@@ -125,10 +125,8 @@ static int from_data_dir(const struct port *p, const char *dir, const char *want
                          struct arena *arena, struct endpoint *out, struct err *e)
 {
     struct admin admin;
-    int rc = admin_read(dir, arena, &admin, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(admin_read(dir, arena, &admin, e));
     if (admin_is_stale(dir))
         return LEAT_ECLOSED;
     const char *address = p == &http ? admin.http : admin.kafka;

@@ -45,7 +45,7 @@ int shard_range_narrow(struct shard_range *r, const char *text, struct err *e)
 // Warns that a replicated job may have continued elsewhere since this directory's server stopped.
 static void warn_if_unattended(const struct shard_range *r)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     bool was_owner = false;
 
     for (int shard = 0; shard < r->count && !was_owner; shard++) {
@@ -59,7 +59,6 @@ static void warn_if_unattended(const struct shard_range *r)
                          "job %s is replicated, and the server of %s is not running: another "
                          "process may have newer state",
                          r->job, r->data_dir);
-    arena_deinit(&a);
 }
 
 int shard_range_read(const struct args *a, const char *job, struct shard_range *out, struct err *e)
@@ -88,7 +87,7 @@ int shard_range_list_remote(const struct args *a, struct arena *arena, struct sh
                             size_t *n, struct err *e)
 {
     struct shard_range *list = NULL;
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     size_t cap = 0;
     int rc = api_client_open(&q, a, e);
 
@@ -110,7 +109,6 @@ int shard_range_list_remote(const struct args *a, struct arena *arena, struct sh
         (*out)[i] = list[i];
     qsort(*out, *n, sizeof **out, compare_jobs);
     heap_free(list);
-    api_client_close(&q);
     return rc;
 }
 
@@ -119,7 +117,7 @@ int shard_range_locate(const struct args *a, const char *job, struct shard_range
 {
     const char *given = args_get(a, "--shard", NULL);
     struct shard_range *jobs;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     size_t n;
 
     if (!args_has(a, "--http"))
@@ -130,7 +128,6 @@ int shard_range_locate(const struct args *a, const char *job, struct shard_range
     for (size_t i = 0; i < n; i++)
         if (strcmp(jobs[i].job, job) == 0 && jobs[i].count > 1)
             *out = remote_range(a, job, jobs[i].count);
-    arena_deinit(&arena);
     return rc == 0 && given != NULL ? shard_range_narrow(out, given, e) : rc;
 }
 
@@ -151,7 +148,7 @@ const char *shard_range_route(const struct shard_range *r, int shard, struct api
 void shard_range_hurry(const struct shard_range *r, struct bytes position)
 {
     enum { RESPONSE_MS = 50 }; // the request has its effect without the response
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     int rc = shard_range_connect(r, &q, &(struct err){0});
 
     q.timeout_ms = RESPONSE_MS;
@@ -162,12 +159,11 @@ void shard_range_hurry(const struct shard_range *r, struct bytes position)
         (void)!api_client_request(&q, api_client_path(&q, route, position, ""), BYTES_LIT(""),
                                   &(struct err){0});
     }
-    api_client_close(&q);
 }
 
 int64_t shard_range_flush(const struct shard_range *r)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
     int64_t lag = 0;
 
@@ -186,7 +182,6 @@ int64_t shard_range_flush(const struct shard_range *r)
         else if (clock_mono_ms(clock_system()) >= deadline_ms)
             lag = -1;
     }
-    api_client_close(&q);
     return lag;
 }
 
@@ -205,13 +200,12 @@ const char *shard_range_instance(const struct shard_range *r, int shard, struct 
 
 bool shard_range_is_elsewhere(const struct shard_range *r)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     int rc = 0;
 
     for (int i = r->first; i < r->end && rc == 0; i++)
         rc = replicated_directory_check_read(r->data_dir, shard_range_instance(r, i, &a),
                                              &(struct err){0});
-    arena_deinit(&a);
     return rc != 0;
 }
 
@@ -258,7 +252,7 @@ int shard_range_path(const struct shard_range *r, int shard, enum job_role role,
 int shard_range_open(const struct shard_range *r, enum job_role role, struct query_reader **out,
                      struct query_reader **first, struct err *e)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     struct query_reader **readers =
         arena_zalloc(&a, (size_t)r->count * sizeof(struct query_reader *));
     const char *path = NULL;
@@ -277,6 +271,5 @@ int shard_range_open(const struct shard_range *r, enum job_role role, struct que
         *first = readers[0];
     for (int i = 0; rc != 0 && i < n; i++)
         readers[i]->ops->close(readers[i]);
-    arena_deinit(&a);
     return rc;
 }

@@ -10,7 +10,7 @@ int api_submit_file(struct http_call *c, const struct hosted_job *j, const struc
                     struct err *e)
 {
     struct buf *out = &c->answer.body;
-    struct buf fields = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf fields = BUF_EMPTY;
     int rc = server_deploy_file(api_server(c), j, how, &fields, e);
 
     if (rc > 0) {
@@ -22,7 +22,6 @@ int api_submit_file(struct http_call *c, const struct hosted_job *j, const struc
         buf_append_str(out, fields.n > 0 ? "," : "");
         buf_append_bytes(out, buf_bytes(&fields));
     }
-    buf_deinit(&fields);
     return rc;
 }
 

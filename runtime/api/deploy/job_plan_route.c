@@ -62,7 +62,7 @@ static int check_job(struct http_call *c, const struct plan *p, struct err *e)
 
 static void put_preview(const struct preview *o, struct buf *out)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     json_put_open(out, NULL, '{');
     json_put_name(out, "plan");
@@ -73,24 +73,20 @@ static void put_preview(const struct preview *o, struct buf *out)
     preview_notes(o, &text);
     json_put_string(out, "notes", buf_bytes(&text));
     buf_append_str(out, "}\n");
-    buf_deinit(&text);
 }
 
 static int compare(struct http_call *c, struct err *e)
 {
     const char *data_dir = server_settings(api_server(c))->data_dir;
     struct preview o = {.cluster = server_settings(api_server(c))->cluster};
-    int rc = load(c, &o.plan, e);
 
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(load(c, &o.plan, e));
     if (!http_require_plan(c, http_text(c, "job"), o.plan)) { // it may have other inputs
         preview_deinit(&o);
         return 0;
     }
     o.file = o.plan->file;
-    rc = check_job(c, o.plan, e);
+    int rc = check_job(c, o.plan, e);
     if (rc == 0) {
         rc = preview_compare(&o, data_dir, e);
     }

@@ -49,10 +49,8 @@ static int show(struct http_call *c, struct hosted_job *j, struct err *e)
     struct buf *out = &c->answer.body;
     struct purge_state s = {0};
     struct job_status status;
-    int rc = read_purge(c, j, http_bool(c, "last_done"), &s, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(read_purge(c, j, http_bool(c, "last_done"), &s, e));
     api_job_status(c, j, &status);
     for (size_t i = 0; i < s.report.n; i++)
         hide_name(c, &s.report.lines[i]);

@@ -67,14 +67,11 @@ static int run_in_metadata(const struct datadir *dir, const struct access_handle
     struct metadata metadata;
 
     topic_config_default(&defaults);
-    int rc = metadata_open_in(&metadata, dir, &defaults, e);
-
-    if (rc != 0)
-        return rc;
+    TRY(metadata_open_in(&metadata, dir, &defaults, e));
     call->authorizer = metadata.authorizer;
     call->commit = commit_in_metadata;
     call->store = &metadata;
-    rc = handler->run(call, e);
+    int rc = handler->run(call, e);
     call->store = NULL;
     metadata_close(&metadata);
     return rc;
@@ -86,13 +83,10 @@ static int run_in_directory(const char *path, const struct access_handler *handl
 {
     struct datadir dir;
     bool is_new = false;
-    int rc = check_directory(path, handler, &is_new, call->arena, e);
 
-    if (rc == 0)
-        rc = access_become_owner(path, e);
-    if (rc != 0)
-        return rc;
-    rc = datadir_open(&dir, fs_posix(), path, DATADIR_EMBEDDED, e);
+    TRY(check_directory(path, handler, &is_new, call->arena, e));
+    TRY(access_become_owner(path, e));
+    int rc = datadir_open(&dir, fs_posix(), path, DATADIR_EMBEDDED, e);
     if (rc == 0 && is_new)
         terminal_printf(stderr, "created the data directory %s\n", path);
     if (rc == 0)

@@ -233,35 +233,29 @@ static void warn_about_principals(const struct args *a)
 
 static int add(struct api_client *q, struct err *e)
 {
-    struct buf body = BUF_EMPTY;
-    int rc = check_options(q->args, e);
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
-    if (rc != 0)
-        return rc;
+    TRY(check_options(q->args, e));
     if (!names_principals(q->args))
         return err_set(e, LEAT_EUSAGE, "add needs --allow-principal or --deny-principal");
     put_acls(q->args, "acls", &body);
     json_put_close(&body, '}');
-    rc = api_client_call(q, (struct api_call){&route_acls_add, .body = buf_bytes(&body)}, e);
-    if (rc == 0)
-        access_print_acls(q, "added", "these ACLs already exist");
-    if (rc == 0)
-        warn_about_principals(q->args);
-    buf_deinit(&body);
-    return rc;
+    TRY(api_client_call(q, (struct api_call){&route_acls_add, .body = buf_bytes(&body)}, e));
+    access_print_acls(q, "added", "these ACLs already exist");
+    warn_about_principals(q->args);
+    return 0;
 }
 
 // Removes the matching ACLs, or only finds them. Returns their number.
 static int run_removal(struct api_client *q, bool dry_run, struct err *e)
 {
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
     put_acls(q->args, "filters", &body);
     json_put_bool(&body, "dry_run", dry_run);
     json_put_close(&body, '}');
     int rc = api_client_call(q, (struct api_call){&route_acls_remove, .body = buf_bytes(&body)}, e);
 
-    buf_deinit(&body);
     return rc == 0 ? (int)api_client_array(q, &q->root, "removed").n : rc;
 }
 

@@ -39,7 +39,7 @@ static int prompt(const char *user, struct buf *out, struct err *e)
     struct sigaction restoring = {.sa_handler = restore_echo_and_exit,
                                   .sa_flags = (int)SA_RESETHAND};
     struct sigaction previous[ARRAY_LEN(fatal_signals)];
-    struct buf repeated = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf repeated = BUF_EMPTY;
 
     if (tcgetattr(STDIN_FILENO, &original_mode) != 0)
         return err_errno(e, errno, "cannot read the terminal's mode");
@@ -63,7 +63,6 @@ static int prompt(const char *user, struct buf *out, struct err *e)
         sigaction(fatal_signals[i], &previous[i], NULL);
     if (rc == 0 && !bytes_eq(buf_bytes(out), buf_bytes(&repeated)))
         rc = err_set(e, LEAT_EINVAL, "the two passwords differ; nothing was changed");
-    buf_deinit(&repeated);
     return rc;
 }
 

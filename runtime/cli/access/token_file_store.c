@@ -63,7 +63,7 @@ static int commit_in_file(void *store, const struct access_update *u, struct err
 {
     const struct token_file *f = store;
     struct access_changes changes;
-    struct buf edited = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf edited = BUF_EMPTY;
 
     access_changes_init(&changes);
     int rc = u->plan(u->arg, f->tokens, &changes, e);
@@ -79,7 +79,6 @@ static int commit_in_file(void *store, const struct access_update *u, struct err
         else
             rc = replace(f, buf_bytes(&edited), e);
     }
-    buf_deinit(&edited);
     access_changes_deinit(&changes);
     return rc;
 }

@@ -76,13 +76,11 @@ static int load(struct args *a, struct catalog *registry, struct plan **out, str
                                .params = params,
                                .asked = &asked,
                                .catalog = registry};
-    int rc = job_params(a, params, e);
 
-    if (rc == 0)
-        rc = edition_option_apply(a, edition_of_project(), &o, e);
-    if (rc == 0)
-        rc = script_load(out, &o, e);
-    return rc == 0 ? job_params_fit(&o, e) : rc;
+    TRY(job_params(a, params, e));
+    TRY(edition_option_apply(a, edition_of_project(), &o, e));
+    TRY(script_load(out, &o, e));
+    return job_params_fit(&o, e);
 }
 
 static int deploy_run(struct args *a)

@@ -235,10 +235,7 @@ static int find_rolled_back(struct api_client *r, struct shards *s, struct err *
     long long settled[SHARDS_MAX], target = 0;
 
     for (int i = 0; i < s->count; i++) {
-        int rc = request(r, (struct api_call){.route = &route_job_versions}, i, e);
-
-        if (rc != 0)
-            return rc;
+        TRY(request(r, (struct api_call){.route = &route_job_versions}, i, e));
         bool builds = is_building(r, json_get(&r->root, "rebuild", &r->arena));
         settled[i] = builds ? -1 : number(r, r->root, "runs");
         target = rollback_target(r) > target ? rollback_target(r) : target;

@@ -149,7 +149,7 @@ static void note_shard(struct following *f, struct api_client *q)
 // Asks one shard's owner. While there is none, the build waits for the next.
 static int poll_shard(struct following *f, int shard, struct err *e)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     int status = 0;
     int rc = api_client_open(&q, f->response->args, e);
 
@@ -166,7 +166,6 @@ static int poll_shard(struct following *f, int shard, struct err *e)
         note(f, OUTCOME_BUILDING, "still waiting: ", e->text);
         rc = 0;
     }
-    api_client_close(&q);
     return rc == 0 ? 0
                    : err_wrap(e, rc,
                               "the deployment has begun, and `leat status` shows its outcome, but "
@@ -256,7 +255,7 @@ static void print_json(struct following *f)
     static const char *const outcomes[] = {
         [OUTCOME_LIVE] = "live", [OUTCOME_QUESTION] = "question", [OUTCOME_FAILED] = "failed"};
     struct api_client *q = f->response;
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     json_put_open(&out, NULL, '{');
     json_put_text(&out, "job", f->job);
@@ -279,7 +278,6 @@ static void print_json(struct following *f)
     json_put_close(&out, ']');
     json_put_close(&out, '}');
     terminal_printf(stdout, "%s\n", buf_cstr(&out));
-    buf_deinit(&out);
 }
 
 int deploy_outcome_await(struct api_client *q, const char *job, const char *done,

@@ -13,7 +13,7 @@
 
 void check_put_warnings(const struct diagnostics *list, struct buf *json)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     json_put_open(json, "warnings", '[');
     for (size_t i = 0; i < list->n; i++) {
@@ -23,7 +23,6 @@ void check_put_warnings(const struct diagnostics *list, struct buf *json)
     }
     json_put_close(json, ']');
     diagnostics_put(list, json);
-    buf_deinit(&text);
 }
 
 // Prints the warnings about a file, unless they are wanted as JSON. Returns their number.
@@ -59,11 +58,9 @@ int check_settings(const struct args *a, const char *file, struct settings *s, i
                    struct err *e)
 {
     struct listener_plan plan;
-    struct buf json = BUF_EMPTY;
-    int rc = settings_load(s, file, e);
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
 
-    if (rc != 0)
-        return rc;
+    TRY(settings_load(s, file, e));
     settings_apply_args(s, a);
     struct listener_facts facts = {.insecure_option = args_has(a, "--insecure"),
                                    .external_cluster = s->kafka.file != NULL};
@@ -86,6 +83,5 @@ int check_settings(const struct args *a, const char *file, struct settings *s, i
     else if (output_format(a) != TABLE_LINES)
         terminal_printf(stdout, "%s: settings with %lld job%s, authentication %s: ok\n", file,
                         COUNTED(s->n_jobs), plan.auth.enabled ? "on" : "off");
-    buf_deinit(&json);
     return 0;
 }

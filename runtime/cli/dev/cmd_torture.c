@@ -87,13 +87,11 @@ static int load_job(const struct args *a, struct plan **out, struct err *e)
                                .type_views = view_row_types_find,
                                .params = params,
                                .asked = &asked};
-    int rc = job_params(a, params, e);
 
-    if (rc == 0)
-        rc = edition_option_apply(a, edition_of_project(), &o, e);
-    if (rc == 0)
-        rc = script_load(out, &o, e);
-    return rc != 0 ? rc : job_params_fit(&o, e);
+    TRY(job_params(a, params, e));
+    TRY(edition_option_apply(a, edition_of_project(), &o, e));
+    TRY(script_load(out, &o, e));
+    return job_params_fit(&o, e);
 }
 
 static bool has_failed(const struct campaign *c)

@@ -3,6 +3,7 @@
 
 #include "projections/jobfile.h"
 #include "projections/tables/write_back.h"
+#include "runtime/base/early_return.h"
 #include "runtime/engine/input/decode_ahead.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -88,7 +89,7 @@ void fast_paths_explain(const struct plan *p, bool json, struct buf *out)
     struct report r = {.plan = p, .json = json, .out = out};
     const struct plan_table *constrained = pipeline_constrained_table(p);
     const char *careful = NULL;
-    struct buf why = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf why = BUF_EMPTY;
 
     if (constrained != NULL)
         careful =
@@ -116,6 +117,5 @@ void fast_paths_explain(const struct plan *p, bool json, struct buf *out)
     }
     if (json)
         json_put_close(out, ']');
-    buf_deinit(&why);
     arena_deinit(&r.arena);
 }

@@ -150,10 +150,8 @@ static int parse_plain(struct file_reader *r, struct sample_record *out, struct 
 static int parse_consumed(struct file_reader *r, struct sample_record *out, struct err *e)
 {
     struct bytes topic;
-    int rc = consume_json_read(out->record.value, &r->sample->arena, &topic, &out->record, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(consume_json_read(out->record.value, &r->sample->arena, &topic, &out->record, e));
     if (r->in.options.key != NULL || r->in.options.n_sets > 0 || r->envelope.n_headers > 0)
         return err_set(e, LEAT_EUSAGE,
                        "a line of `leat consume --json` is a whole record: --key, --set and "

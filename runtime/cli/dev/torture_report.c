@@ -110,7 +110,7 @@ static void append_command(const struct torture_report *r, struct buf *out)
 {
     const struct args *a = r->args;
     const struct schedule *s = &r->torture->failed.schedule;
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     buf_append_str(out, "leat torture");
     shell_append_word(out, a->positional[0]);
@@ -131,7 +131,6 @@ static void append_command(const struct torture_report *r, struct buf *out)
     schedule_write(s, &text);
     shell_append_word(out, "--repeat");
     shell_append_word(out, buf_cstr(&text));
-    buf_deinit(&text);
 }
 
 static void append_send(const struct torture *t, size_t i, struct buf *out)
@@ -219,7 +218,7 @@ static void put_and_clear(struct buf *out, const char *name, struct buf *text)
 static void failure_json(const struct torture_report *r, struct buf *out)
 {
     const struct torture_runner_run *f = &r->torture->failed;
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     json_put_open(out, "failure", '{');
     if (r->seed >= 0)
@@ -239,7 +238,6 @@ static void failure_json(const struct torture_report *r, struct buf *out)
     append_command(r, &text);
     put_and_clear(out, "command", &text);
     json_put_close(out, '}');
-    buf_deinit(&text);
 }
 
 static void passed_text(const struct torture_report *r, struct buf *out)

@@ -51,7 +51,7 @@ struct purge_command {
 
 static int send_request(struct purge_command *c, struct api_client *q, int shard, struct err *e)
 {
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
     json_put_open(&body, NULL, '{');
     json_put_text(&body, "key", c->key);
@@ -66,7 +66,6 @@ static int send_request(struct purge_command *c, struct api_client *q, int shard
     struct api_call call = {&route_job_purge_start, c->args->positional[0],
                             arena_printf(&q->arena, "shard=%d", shard), buf_bytes(&body)};
     int rc = api_client_call(q, call, e);
-    buf_deinit(&body);
     if (rc == LEAT_EEXISTS && value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, NULL) == 0 &&
         strcmp(api_client_text(q, &q->root, "code"), "purge-running") == 0)
         return 0;
@@ -89,13 +88,10 @@ static int poll_shard(struct purge_command *c, struct api_client *q, int shard, 
     struct purge_state *s = &c->shards[shard].state;
     const char *which = args_has(c->args, "--last-done") ? "&last_done=true" : "";
     const char *query = arena_printf(&q->arena, "shard=%d&key=%s%s", shard, c->key, which);
-    int rc = api_client_call(
-        q, (struct api_call){&route_job_purge, c->args->positional[0], .query = query}, e);
 
-    if (rc == 0)
-        rc = purge_state_decode(s, q->json, false, e);
-    if (rc != 0)
-        return rc;
+    TRY(api_client_call(
+        q, (struct api_call){&route_job_purge, c->args->positional[0], .query = query}, e));
+    TRY(purge_state_decode(s, q->json, false, e));
     int64_t n_shards = json_get_int(&q->root, "shards", 0, &q->arena);
     if (n_shards < 1 || n_shards > SHARDS_MAX)
         return err_set(e, LEAT_EPROTO, "the server reports %lld shards", (long long)n_shards);
@@ -121,7 +117,7 @@ static int poll_shard(struct purge_command *c, struct api_client *q, int shard, 
 // anew, since a restart changes the token and perhaps the port.
 static int poll_shards(struct purge_command *c, const struct purge_state **first, struct err *e)
 {
-    struct api_client q = {0};
+    SCOPED(api_client_close) struct api_client q = {0};
     int status = 0, rc = api_client_open(&q, c->args, e);
 
     q.status = &status;
@@ -133,7 +129,6 @@ static int poll_shards(struct purge_command *c, const struct purge_state **first
             *first = &c->shards[i].state;
     }
     c->may_retry = status > 501 || (c->has_responded && status < 400);
-    api_client_close(&q);
     return rc;
 }
 
@@ -223,7 +218,7 @@ static void put_json(const struct purge_command *c, const struct purge_state *al
 
 static void put_line(const struct purge_line *l, FILE *f, struct buf *out)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
     size_t at = 0;
 
     buf_printf(&text, "%s%s%s", l->kind, l->name[0] != 0 ? " " : "", l->name);
@@ -238,7 +233,6 @@ static void put_line(const struct purge_line *l, FILE *f, struct buf *out)
     if (l->advice != NULL)
         buf_printf(&text, "%s %s", l->count >= 0 ? "." : ":", l->advice);
     (void)wrap_append(out, f, 2, "%s", buf_cstr(&text));
-    buf_deinit(&text);
 }
 
 static void put_parts(const struct purge_report *r, bool is_preview, FILE *f, struct buf *out)
@@ -296,14 +290,13 @@ static void put_text(const struct purge_command *c, const struct purge_state *s,
 static void print(const struct purge_command *c, bool as_json, FILE *f)
 {
     struct purge_state all = summarize(c);
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     if (as_json)
         put_json(c, &all, &out);
     else
         put_text(c, &all, f, &out);
     terminal_write(f, buf_bytes(&out));
-    buf_deinit(&out);
 }
 
 // --- the command ---

@@ -15,15 +15,13 @@
 static int export_from_server(const struct args *a, struct erasure_list *l, struct buf *out,
                               struct err *e)
 {
-    struct api_client q;
-    int rc = api_client_open(&q, a, e);
+    SCOPED(api_client_close) struct api_client q = {0};
 
-    if (rc == 0)
-        rc = api_client_send(
-            &q, "GET", api_client_path(&q, "/v1/jobs/", bytes_str(l->job), "/erasures?shard=0"),
-            BYTES_LIT(""), out, e);
-    api_client_close(&q);
-    return rc == 0 ? erasure_list_read(l, buf_bytes(out), e) : rc;
+    TRY(api_client_open(&q, a, e));
+    TRY(api_client_send(&q, "GET",
+                        api_client_path(&q, "/v1/jobs/", bytes_str(l->job), "/erasures?shard=0"),
+                        BYTES_LIT(""), out, e));
+    return erasure_list_read(l, buf_bytes(out), e);
 }
 
 static int export_from_files(struct erasure_export *x, struct buf *out, struct err *e)
@@ -45,7 +43,7 @@ static int export_from_files(struct erasure_export *x, struct buf *out, struct e
 int erasure_command_export(const struct args *a)
 {
     struct erasure_export x = {.data_dir = endpoint_data(a), .list.job = a->positional[0]};
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     struct err e = {0};
     bool has_server =
         args_has(a, "--http") || args_has(a, "--wait") || !admin_is_stale(x.data_dir) ||
@@ -62,18 +60,16 @@ int erasure_command_export(const struct args *a)
                          "were lost: keep an earlier list for the backups from before that restore",
                          (long long)x.list.n_lost);
     erasure_list_deinit(&x.list);
-    buf_deinit(&out);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
 static bool job_is_held(const char *dir, const char *job)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     const char *lost = NULL;
     bool is_held = restore_hold_is_set(dir, job) ||
                    (restore_hold_find_lost(dir, job, &a, &lost, NULL) == 0 && lost != NULL);
 
-    arena_deinit(&a);
     return is_held;
 }
 

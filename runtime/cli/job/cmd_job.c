@@ -133,7 +133,7 @@ static void print_diagnosis(struct api_client *r)
     struct value answer = json_get(&r->root, "answer", &r->arena);
     bool known = json_get_flag(&r->root, "known", &r->arena);
     const char *sentence = api_client_text(r, &answer, "sentence"), *job = r->args->positional[0];
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     wrap_append(&out, stdout, 0, "%s (%s): %s", api_client_text(r, &answer, "code"),
                 known ? "recorded" : "with the current state", sentence);
@@ -153,7 +153,6 @@ static void print_diagnosis(struct api_client *r)
         wrap_append(&out, stdout, 0, "Next: leat reload %s", job);
     append_trace(r, &out);
     fputs(buf_cstr(&out), stdout);
-    buf_deinit(&out);
 }
 
 // Parses TOPIC:PARTITION@OFFSET into fields of the JSON body. Returns false if it is malformed.

@@ -89,10 +89,7 @@ static int preview(struct time_command *c, bool sets_back, struct err *e)
     struct api_client *q = &c->client;
 
     for (int shard = 0; shard < c->n_shards; shard++) {
-        int rc = request(c, shard, true, e);
-
-        if (rc != 0)
-            return rc;
+        TRY(request(c, shard, true, e));
         struct value deadlines = json_get(&q->root, "deadlines", &q->arena);
         c->is_ahead = c->is_ahead || number(q, &q->root, "ahead_ms") > 0;
         c->has_deadlines = c->has_deadlines || number(q, &deadlines, "count") > 0;

@@ -54,31 +54,27 @@ static int look_up(const struct manual *m, const char *term, struct buf *out, st
 
 static int print(const struct args *a, const struct manual *m, struct err *e)
 {
-    struct buf term = BUF_EMPTY, text = BUF_EMPTY, json = BUF_EMPTY;
-    int rc = 0;
+    SCOPED(buf_deinit) struct buf term = BUF_EMPTY, text = BUF_EMPTY, json = BUF_EMPTY;
 
     for (size_t i = 0; i < a->n_positional; i++)
         buf_printf(&term, "%s%s", i > 0 ? " " : "", a->positional[i]);
     if (a->n_positional > 0) {
-        rc = look_up(m, buf_cstr(&term), &text, e);
+        TRY(look_up(m, buf_cstr(&term), &text, e));
     } else {
         buf_append_str(&text,
                        "`leat docs TERM` explains a term, an operator, a setting, an option or an\n"
                        "error, or prints one of these pages, given by its name or its path:\n\n");
         manual_contents(m, &text);
     }
-    if (rc == 0 && args_has(a, "--json")) {
+    if (args_has(a, "--json")) {
         json_put_open(&json, NULL, '{');
         json_put_string(&json, "text", buf_bytes(&text));
         json_put_close(&json, '}');
         puts(buf_cstr(&json));
-    } else if (rc == 0) {
+    } else {
         output_page(a, buf_bytes(&text));
     }
-    buf_deinit(&term);
-    buf_deinit(&text);
-    buf_deinit(&json);
-    return rc;
+    return 0;
 }
 
 static int docs_run(struct args *a)

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/early_return.h"
 #include "runtime/record/batch.h"
 
 enum { MANUAL_BYTES_MAX = 16 << 20 };
@@ -89,7 +90,7 @@ static void append_section(const struct manual *m, const char *term, struct buf 
 
 static void append_glossary(const struct manual *m, const char *term, struct buf *out)
 {
-    struct buf storage = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf storage = BUF_EMPTY;
     const char *key = manual_normalize(term, &storage), *intro = "In `leat docs glossary`:\n";
 
     for (const struct manual_piece *p = m->pieces; p < m->pieces + m->n; p++)
@@ -97,7 +98,6 @@ static void append_glossary(const struct manual *m, const char *term, struct buf
             buf_printf(out, "%s%s\n", intro, p->text);
             intro = "";
         }
-    buf_deinit(&storage);
 }
 
 // Tests whether a link's anchor, such as "#late-records", has the letters and digits of `heading`.

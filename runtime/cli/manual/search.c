@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/manual/manual.h"
 #include "runtime/base/array.h"
 
@@ -81,7 +82,7 @@ static void append_hits(const struct hit *hits, size_t n, const char *term, stru
 
 void manual_search(const struct manual *m, const char *term, struct buf *out)
 {
-    struct buf storage = BUF_EMPTY, text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf storage = BUF_EMPTY, text = BUF_EMPTY;
     const char *phrase = manual_normalize(term, &storage);
     const struct manual_piece *heading = m->pieces;
     struct hit *hits = NULL;
@@ -109,6 +110,4 @@ void manual_search(const struct manual *m, const char *term, struct buf *out)
         append_hits(hits, n, term, out);
     }
     heap_free(hits);
-    buf_deinit(&storage);
-    buf_deinit(&text);
 }

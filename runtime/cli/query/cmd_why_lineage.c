@@ -14,9 +14,9 @@ static int ask_server(const struct args *a, const struct row_lineage_request *r,
 {
     static const char *const local[] = {"--backup", "--brokers", "--settings", "--client",
                                         "--client-file"};
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
     struct shard_range shards;
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(local); i++)
         if (args_has(a, local[i]))
@@ -43,8 +43,6 @@ static int ask_server(const struct args *a, const struct row_lineage_request *r,
                                         buf_bytes(&body), e);
     if (rc == 0)
         buf_append_bytes(json, q.json);
-    api_client_close(&q);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -66,10 +64,8 @@ static int read_result(struct bytes json, struct replay_session *p, struct event
 {
     struct arena *a = &p->arena;
     struct value root;
-    int rc = value_decode(FORMAT_JSON, json, a, &root, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(value_decode(FORMAT_JSON, json, a, &root, e));
     for (enum replay_kind kind = 0; kind < REPLAY_KINDS; kind++) {
         struct value_array notes =
             json_rows_of(json_get(&root, kind == REPLAY_DOUBT ? "doubts" : "basis", a), a);

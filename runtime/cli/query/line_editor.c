@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "runtime/base/dynlib.h"
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/base/heap.h"
 
@@ -86,14 +87,12 @@ static const char *common_rest(struct candidates *o)
 
 static void list_candidates(const struct candidates *o)
 {
-    struct buf words = BUF_EMPTY, lines = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf words = BUF_EMPTY, lines = BUF_EMPTY;
 
     for (size_t i = 0; i < o->n && i < CANDIDATES_SHOWN; i++)
         buf_printf(&words, "%s%s", i > 0 ? ", " : "", o->words[i]);
     wrap_append(&lines, stdout, 2, "%s%s", buf_cstr(&words), o->n > CANDIDATES_SHOWN ? ", …" : "");
     printf("\n%s", buf_cstr(&lines));
-    buf_deinit(&words);
-    buf_deinit(&lines);
 }
 
 static unsigned char on_tab(EditLine *editor, wint_t key)
@@ -128,7 +127,7 @@ static unsigned char on_paste(EditLine *editor, wint_t key)
 {
     const struct bytes mark = BYTES_LIT("\033[201~");
     struct prompt *p = prompt_of(editor);
-    struct buf keys = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf keys = BUF_EMPTY;
     bool closed = false;
     wchar_t c;
 
@@ -146,7 +145,6 @@ static unsigned char on_paste(EditLine *editor, wint_t key)
         keys.n -= mark.n;
         p->el_push(editor, buf_cstr(&keys));
     }
-    buf_deinit(&keys);
     return closed ? CC_NORM : on_cancel(editor, key);
 }
 

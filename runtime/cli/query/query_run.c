@@ -51,7 +51,7 @@ static void close_files(struct query_run *in)
 // Returns the file names of the databases that serve queries now, or NULL. The caller frees them.
 static char *current_paths(const struct query_run *in)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     const char *all = "", *path;
     int rc = 0;
 
@@ -62,7 +62,6 @@ static char *current_paths(const struct query_run *in)
     }
     // A job that has moved to another process must not be read here any longer.
     char *paths = rc == 0 ? heap_strdup(all) : rc == LEAT_EINVAL ? heap_strdup("") : NULL;
-    arena_deinit(&a);
     return paths;
 }
 
@@ -221,7 +220,7 @@ const struct plan_query *query_run_named(const struct query_run *in, const char 
 {
     const struct plan *p = in->plan;
     struct suggestion near = {.name = name};
-    struct buf names = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf names = BUF_EMPTY;
 
     for (int i = 0; i < p->n_queries; i++)
         if (strcmp(p->queries[i].name, name) == 0)
@@ -232,7 +231,6 @@ const struct plan_query *query_run_named(const struct query_run *in, const char 
     }
     err_set(e, LEAT_ENOTFOUND, "job %s has no query \"%s\"%s%s; SQL starts with select", p->job,
             name, suggest_text(&near), buf_cstr(&names));
-    buf_deinit(&names);
     return NULL;
 }
 
@@ -340,7 +338,7 @@ static int run_and_format(struct query_run *in, const struct query_spec *q,
 {
     struct result_format form = q->form;
     struct query_answer result;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     form.style.width = terminal_width(stdout);
     int rc = run_on_valid_files(in, q, &a, &result, e);
@@ -351,7 +349,6 @@ static int run_and_format(struct query_run *in, const struct query_spec *q,
         rc = result_append(&result, &form, &r->rows, e);
     if (rc == 0)
         add_notes(in, &result, r);
-    arena_deinit(&a);
     return rc;
 }
 
@@ -360,7 +357,7 @@ static int run_into(struct query_run *in, struct query_spec q, struct result_spo
                     struct arena *a, struct query_answer *out, struct err *e)
 {
     const struct plan_query *named = q.name != NULL ? query_run_named(in, q.name, NULL) : NULL;
-    struct buf cursor = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf cursor = BUF_EMPTY;
     int rc;
 
     *out = (struct query_answer){0};
@@ -379,7 +376,6 @@ static int run_into(struct query_run *in, struct query_spec q, struct result_spo
         if ((rc = query_run_set_cursor(&q, buf_cstr(&cursor), e)) != 0)
             break;
     }
-    buf_deinit(&cursor);
     out->n_rows = spool->writer.n_rows;
     return rc;
 }
@@ -389,7 +385,7 @@ int query_run_print(struct query_run *in, const struct query_spec *q, struct err
     struct formatted_result r = {0};
     struct result_spool spool;
     struct query_answer result;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     result_spool_init(&spool, &q->form);
     int rc = run_into(in, *q, &spool, &a, &result, e);
@@ -409,7 +405,6 @@ int query_run_print(struct query_run *in, const struct query_spec *q, struct err
     }
     formatted_result_deinit(&r);
     result_spool_deinit(&spool);
-    arena_deinit(&a);
     return rc;
 }
 
@@ -425,10 +420,9 @@ static int64_t last_commit(struct query_run *in)
 {
     struct query_spec q = {.sql = "select coalesce(max(id), 0) from _leat_commits"};
     struct query_answer result;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     int64_t id = run(in, &q, "", &a, &result, NULL) == 0 ? result.cells[0].i : -1;
-    arena_deinit(&a);
     return id;
 }
 
@@ -436,7 +430,7 @@ static int64_t last_commit(struct query_run *in)
 // of JSON, or ends with an empty line.
 static void show(struct live_view *f, enum table_format format, struct formatted_result *r)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     if (format != TABLE_JSON && output_is_screen(stdout)) {
         buf_append_str(&r->footer, "; Ctrl-C to exit");
@@ -450,7 +444,6 @@ static void show(struct live_view *f, enum table_format format, struct formatted
         fwrite(text.p, 1, text.n, stdout);
         terminal_warn(&r->notes);
     }
-    buf_deinit(&text);
     formatted_result_deinit(&f->last);
     f->last = *r;
     f->printed = true;
@@ -523,7 +516,7 @@ int query_run_explain(struct query_run *in, const struct query_spec *q, struct e
 {
     enum { ID, PARENT, DETAIL = 3, COLUMNS };
     struct query_answer steps;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     int rc = read_guard_check(&in->guard, run(in, q, "explain query plan ", &a, &steps, e), e);
     for (size_t i = 0; rc == 0 && steps.n_columns == COLUMNS && i < steps.n_rows; i++) {
@@ -538,7 +531,6 @@ int query_run_explain(struct query_run *in, const struct query_spec *q, struct e
         terminal_printf(stdout, "%*s%.*s\n", indent, "",
                         BYTES_FMT(steps.cells[i * COLUMNS + DETAIL].s));
     }
-    arena_deinit(&a);
     return rc;
 }
 
@@ -554,21 +546,20 @@ const char *query_run_relation(const struct query_run *in, int i)
 int query_run_columns(struct query_run *in, const char *relation, struct arena *a,
                       struct query_answer *out, struct err *e)
 {
-    struct buf sql = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf sql = BUF_EMPTY;
 
     sql_append_name(&sql, relation);
     buf_append_str(&sql, " limit 0");
     int rc = run(in, &(struct query_spec){.sql = buf_cstr(&sql)}, "select * from ", a, out, e);
-    buf_deinit(&sql);
     return read_guard_check(&in->guard, rc, e);
 }
 
 int query_run_list_relations(struct query_run *in, struct buf *out, struct err *e)
 {
-    struct buf columns = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf columns = BUF_EMPTY;
     struct query_answer result;
     const char *name;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     int rc = 0;
 
     for (int i = 0; rc == 0 && (name = query_run_relation(in, i)) != NULL; i++) {
@@ -581,14 +572,12 @@ int query_run_list_relations(struct query_run *in, struct buf *out, struct err *
         }
         wrap_append(out, stdout, 2, "%s (%s)", name, buf_cstr(&columns));
     }
-    buf_deinit(&columns);
-    arena_deinit(&a);
     return rc;
 }
 
 void query_run_list_queries(const struct query_run *in, const char *flag, struct buf *out)
 {
-    struct buf params = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf params = BUF_EMPTY;
 
     for (int i = 0; i < in->plan->n_queries; i++) {
         const struct plan_query *q = &in->plan->queries[i];
@@ -600,7 +589,6 @@ void query_run_list_queries(const struct query_run *in, const char *flag, struct
         }
         wrap_append(out, stdout, 2, "%s%s", q->name, buf_cstr(&params));
     }
-    buf_deinit(&params);
 }
 
 void query_run_offer(const struct query_run *in, const char *query, struct candidates *o)

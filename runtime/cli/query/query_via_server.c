@@ -39,14 +39,13 @@ struct remote_query {
 
 bool query_can_use_server(const struct query_run *in, const struct query_spec *q)
 {
-    struct api_client client;
+    SCOPED(api_client_close) struct api_client client = {0};
 
     if ((q->name == NULL && q->sql == NULL) || args_has(in->args, "--live") ||
         args_has(in->args, "--at"))
         return false;
 
     bool has_server = api_client_open_data(&client, in->shards.data_dir, &(struct err){0}) == 0;
-    api_client_close(&client);
     return has_server;
 }
 
@@ -58,7 +57,7 @@ bool query_needs_server(const struct query_run *in, const struct query_spec *q)
 int query_await_upstream(struct query_run *in, struct err *e)
 {
     struct bytes position = bytes_str(args_get(in->args, "--min-position", ""));
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err why = {0};
     int64_t wait_ms = 0;
     int status = 0, rc = shard_range_connect(&in->shards, &q, &why);
@@ -76,7 +75,6 @@ int query_await_upstream(struct query_run *in, struct err *e)
         } while (status == STATUS_POSITION_NOT_REACHED &&
                  clock_mono_ms(clock_system()) - in->began_ms < wait_ms);
     }
-    api_client_close(&q);
     if (rc != 0 && (status == 0 || status == STATUS_INVALID))
         return e->code;
     *e = why;
@@ -186,11 +184,10 @@ static int read_rows(const struct value *root, char *types, struct query_answer 
     struct value row = *root;
     struct value_iter it;
     struct bytes name;
-    int rc = 0;
 
     if (value_is_array(root))
         value_iter_init(&it, root, a);
-    for (size_t i = 0; i < n_rows && rc == 0; i++) {
+    for (size_t i = 0; i < n_rows; i++) {
         if (value_is_array(root) && value_iter_next(&it, &name, &row, e) != 1)
             return err_set(e, LEAT_EPROTO, "the server's response has a malformed row");
         if (i == 0) {
@@ -202,9 +199,9 @@ static int read_rows(const struct value *root, char *types, struct query_answer 
             for (size_t k = 0; k < out->n_columns; k++)
                 out->types[k] = types != NULL ? strsep(&types, ";") : "any";
         }
-        rc = read_row(&row, out, a, e);
+        TRY(read_row(&row, out, a, e));
     }
-    return rc;
+    return 0;
 }
 
 // Reads Leat-Columns, which a result without rows has.
@@ -218,7 +215,7 @@ static void read_columns(char *names, struct query_answer *out, struct arena *a)
 static int put_rows(struct remote_query *r, struct bytes json, struct err *e)
 {
     struct query_answer rows = {0};
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     struct value root;
     int rc = value_decode(FORMAT_JSON, json, &a, &root, e);
 
@@ -231,7 +228,6 @@ static int put_rows(struct remote_query *r, struct bytes json, struct err *e)
         read_columns(names, &rows, &a);
     if (rc == 0 && rows.n_columns > 0)
         rc = r->spool.sink.put(&r->spool.sink, &rows, e);
-    arena_deinit(&a);
     return rc;
 }
 
@@ -278,7 +274,7 @@ static int take_rows(void *arg, struct buf *json, struct err *e)
 static int fetch(struct remote_query *r, struct err *e)
 {
     const struct query_spec *q = &r->spec;
-    struct buf target = BUF_EMPTY, json = BUF_EMPTY, rest = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf target = BUF_EMPTY, json = BUF_EMPTY, rest = BUF_EMPTY;
     // An export may be queued, and only the server knows the time limit of a named query.
     int64_t ms = q->name != NULL || q->all ? EXPORT_WAIT_MS : q->timeout_ms + SERVER_MS;
 
@@ -301,9 +297,6 @@ static int fetch(struct remote_query *r, struct err *e)
         rc = put_rows(r, buf_bytes(&rest), e);
     else if (rc == LEAT_ENOTFOUND && header_of(&r->head, "Leat-Types", &r->page) != NULL)
         rc = put_rows(r, BYTES_LIT("null"), e); // a query with `one` has found no row
-    buf_deinit(&target);
-    buf_deinit(&json);
-    buf_deinit(&rest);
     return rc;
 }
 

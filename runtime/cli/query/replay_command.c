@@ -38,7 +38,7 @@ int replay_begin(struct replay_session *p, const struct args *a, const struct sh
                                .find_cluster = find_cluster,
                                .arg = a};
     struct shard_range given;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
 
     interrupt_catch_hangup();
     int rc = shards != NULL ? 0 : shard_range_read(a, a->positional[0], &given, e);
@@ -51,7 +51,6 @@ int replay_begin(struct replay_session *p, const struct args *a, const struct sh
         rc = replay_open(p, &o, shard_range_instance(shards, shards->first, &arena), e);
     if (rc == 0)
         replay_note_lag(p, lag);
-    arena_deinit(&arena);
     return rc;
 }
 

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/base/hex.h"
 #include "runtime/cli/term/plot.h"
 #include "runtime/record/cell_text.h"
@@ -247,14 +248,13 @@ static void sheet_text(const struct query_answer *a, size_t i, struct buf *text)
 
 static struct table_print *table_of(const struct query_answer *a, bool spreadsheet)
 {
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
 
     const char **names = arena_alloc(&arena, (a->n_columns + 1) * sizeof *names);
     for (size_t k = 0; k < a->n_columns; k++)
         names[k] = arena_printf(&arena, spreadsheet && is_formula(a->columns[k]) ? "'%.*s" : "%.*s",
                                 BYTES_FMT(a->columns[k]));
     struct table_print *t = table_print_new(names, a->n_columns);
-    arena_deinit(&arena);
     return t;
 }
 
@@ -263,7 +263,7 @@ static void add_cells(struct table_print *t, const struct query_answer *a,
 {
     const struct table_style *style = &form->style;
     bool shorten = style->format == TABLE_ALIGNED && style->width > 0 && !style->whole;
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     for (size_t i = 0; i < a->n_rows * a->n_columns; i++) {
         if (value_is_nil(&a->cells[i])) {
@@ -277,7 +277,6 @@ static void add_cells(struct table_print *t, const struct query_answer *a,
             add_display_cell(t, a, i, shorten, &text);
         }
     }
-    buf_deinit(&text);
 }
 
 static void flush_table(struct result_writer *w, struct buf *out)
@@ -294,7 +293,7 @@ static void flush_table(struct result_writer *w, struct buf *out)
 static int append_ndjson(const struct query_answer *a, struct buf *out, struct err *e)
 {
     struct query_answer row = *a;
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
     int rc = 0;
 
     row.n_before = 0;
@@ -304,7 +303,6 @@ static int append_ndjson(const struct query_answer *a, struct buf *out, struct e
         json_compact(buf_bytes(&json), out); // a JSON cell may contain newlines
         buf_append_byte(out, '\n');
     }
-    buf_deinit(&json);
     return rc;
 }
 
@@ -394,7 +392,7 @@ static size_t collect(const struct query_answer *a, size_t column, struct point 
 static void draw(const struct query_answer *a, const struct point *points, size_t n, size_t by,
                  struct plot *plot)
 {
-    struct buf name = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf name = BUF_EMPTY;
 
     for (size_t i = 0, step = 0; i < n; i++) {
         bool named = by < a->n_columns, timed = !bytes_is_null(points[i].time);
@@ -403,7 +401,6 @@ static void draw(const struct query_answer *a, const struct point *points, size_
         step += i > 0 && !(named && timed && bytes_eq(points[i].time, points[i - 1].time));
         plot_add(plot, buf_bytes(&name), step, points[i].value);
     }
-    buf_deinit(&name);
 }
 
 static int append_plot(const struct query_answer *a, const struct result_format *form,
@@ -413,12 +410,10 @@ static int append_plot(const struct query_answer *a, const struct result_format 
     size_t column, by = a->n_columns;
     struct plot plot = {0};
     int64_t from, to;
-    int rc = column_named(a, form->plot, &column, e);
 
-    if (rc == 0 && form->by != NULL)
-        rc = column_named(a, form->by, &by, e);
-    if (rc != 0)
-        return rc;
+    TRY(column_named(a, form->plot, &column, e));
+    if (form->by != NULL)
+        TRY(column_named(a, form->by, &by, e));
     struct point *points = heap_alloc((a->n_rows + 1) * sizeof *points);
     size_t n = collect(a, column, points);
     draw(a, points, n, by, &plot);

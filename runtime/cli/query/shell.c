@@ -87,15 +87,12 @@ static void set_buf(struct buf *b, struct bytes text)
 static int run_query(struct shell *s, struct bytes text, struct err *e)
 {
     struct query_spec q;
-    int rc = parse_query(s, text, &q, e);
 
-    if (rc == 0)
-        rc = query_run_print(s->in, &q, e);
-    if (rc == 0) {
-        set_buf(&s->last, text);
-        buf_clear(&s->plot);
-    }
-    return rc;
+    TRY(parse_query(s, text, &q, e));
+    TRY(query_run_print(s->in, &q, e));
+    set_buf(&s->last, text);
+    buf_clear(&s->plot);
+    return 0;
 }
 
 // --- commands ---
@@ -389,7 +386,7 @@ static void complete(void *arg, struct bytes before, struct candidates *o)
 // Adds a statement to the history. SQL is stored as one line, without comments.
 static void add_to_history(struct shell *s, enum statement_kind kind, struct bytes text)
 {
-    struct buf entry = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf entry = BUF_EMPTY;
     const uint8_t *end = text.p;
     struct sql_lexer lexer;
     struct sql_token t;
@@ -401,17 +398,15 @@ static void add_to_history(struct shell *s, enum statement_kind kind, struct byt
     }
     buf_append_bytes(&entry, kind == STATEMENT_SQL ? BYTES_LIT(";") : text);
     line_editor_add_history(s->prompt, buf_cstr(&entry));
-    buf_deinit(&entry);
 }
 
 static void print_error(const char *what, const struct err *e)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     fflush(stdout);
     wrap_append(&text, stderr, 0, "%s: %s", what, e->text);
     fputs(buf_cstr(&text), stderr);
-    buf_deinit(&text);
 }
 
 // Runs a statement interactively. Reopens the database first, since the job may have changed.

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/base/sql_text.h"
 
 const char *statement_word(struct bytes *text, struct arena *a)
@@ -34,7 +35,7 @@ const char *statement_word(struct bytes *text, struct arena *a)
 // `=`, so it counts as SQL and gets SQLite's error message.
 static bool is_named(struct sql_token first, struct bytes line)
 {
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     if (first.kind != SQL_WORD || sql_is(first, "select") || sql_is(first, "with") ||
         sql_is(first, "values") || sql_is(first, "explain"))
@@ -42,7 +43,6 @@ static bool is_named(struct sql_token first, struct bytes line)
     (void)statement_word(&line, &a);
     const char *second = statement_word(&line, &a);
     bool named = second == NULL || strchr(second, '=') != NULL || strcmp(second, "-p") == 0;
-    arena_deinit(&a);
     return named;
 }
 

@@ -159,10 +159,7 @@ static int remove_named(const struct args *a, struct repository *s, struct buf *
                        "name the backups to remove by their numbers, or give --keep");
     for (size_t i = 2; i < a->n_positional; i++) {
         struct repository_seal *seal;
-        int rc = repository_find(s, a->positional[i], &seal, e);
-
-        if (rc != 0)
-            return rc;
+        TRY(repository_find(s, a->positional[i], &seal, e));
         seal->to_remove = true;
     }
     return remove_marked(a, s, true, out, e);
@@ -338,7 +335,7 @@ static bool add_row(struct repository *s, const struct repository_seal *seal, bo
 {
     struct err why = {0};
     struct manifest m;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
 
     int rc = repository_manifest(s, seal, &arena, &m, &why);
     table_print_number(t, seal->number);
@@ -365,7 +362,6 @@ static bool add_row(struct repository *s, const struct repository_seal *seal, bo
                          m.left_out[i]);
     if (rc == 0)
         warn_of_damaged_segments(&m);
-    arena_deinit(&arena);
     return rc == 0;
 }
 

@@ -132,8 +132,8 @@ static void survey_directory(struct finish *f, const char *data_dir)
 
 static void survey_shard(struct finish *f, const struct shard_range *job, int shard)
 {
-    struct buf body = BUF_EMPTY;
-    struct api_client q;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
     int rc = shard_range_connect(job, &q, &e);
 
@@ -147,8 +147,6 @@ static void survey_shard(struct finish *f, const struct shard_range *job, int sh
         rc = api_client_request(&q, shard_range_route(job, shard, &q, "restore"), buf_bytes(&body),
                                 &e);
     add_result(f, shard_range_instance(job, shard, &f->arena), q.json, rc, &e);
-    api_client_close(&q);
-    buf_deinit(&body);
 }
 
 static int survey_server(struct finish *f, struct err *e)
@@ -227,7 +225,7 @@ static void append_text(const struct finish *f, struct buf *out)
 int restore_finish_run(const struct args *a)
 {
     struct finish f = finish_of(a);
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     struct err e = {0};
     int rc = survey(&f, &e);
 
@@ -242,7 +240,6 @@ int restore_finish_run(const struct args *a)
     int code = f.lists[STEPS].n > 0 && f.reason == NULL ? EXIT_DECIDE : EXIT_OK;
     if (rc != 0 || f.failure.code != 0)
         code = command_failed(a, rc != 0 ? &e : &f.failure);
-    buf_deinit(&out);
     finish_deinit(&f);
     return code;
 }

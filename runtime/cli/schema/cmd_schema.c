@@ -72,13 +72,11 @@ int schema_run_fetch(struct schema_run *s, const char *word, const char **subjec
                      struct rest_client_schema *out, struct err *e)
 {
     int32_t version;
-    int rc = schema_run_split(s, word, subject, &version, e);
 
-    if (rc == 0)
-        rc = schema_run_connect(s, e);
-    if (rc != 0)
-        return rc;
-    rc = rest_client_version(&s->client, *subject, version != 0 ? version : CATALOG_LATEST, out, e);
+    TRY(schema_run_split(s, word, subject, &version, e));
+    TRY(schema_run_connect(s, e));
+    int rc =
+        rest_client_version(&s->client, *subject, version != 0 ? version : CATALOG_LATEST, out, e);
     return rest_client_explain(&s->client, *subject, rc, e);
 }
 
@@ -110,16 +108,13 @@ static int list(struct schema_run *s, struct err *e)
 // Prints a schema. Only the schema goes to standard output, so that it can be redirected to a file.
 static int show(struct schema_run *s, struct err *e)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
     struct rest_client_subject subject;
     struct rest_client_schema one;
     const char *name;
-    int rc = schema_run_fetch(s, s->operands[0], &name, &one, e);
 
-    if (rc == 0)
-        rc = rest_client_subject(&s->client, name, &subject, e);
-    if (rc != 0)
-        return rc;
+    TRY(schema_run_fetch(s, s->operands[0], &name, &one, e));
+    TRY(rest_client_subject(&s->client, name, &subject, e));
     json_put_open(&s->json, NULL, '{');
     rest_client_put_subject(&subject, &s->json);
     rest_client_put_schema(&one, &s->json);
@@ -139,7 +134,6 @@ static int show(struct schema_run *s, struct err *e)
     buf_clear(&text);
     json_pretty_print(one.text, SCHEMA_BYTES_MAX, &text);
     terminal_write(stdout, buf_bytes(&text));
-    buf_deinit(&text);
     return 0;
 }
 
@@ -162,14 +156,12 @@ static int change_rules(struct schema_run *s, const struct rest_client_subject *
 {
     const char *path =
         now->name != NULL ? rest_client_path(&s->client, "/config/", now->name, "") : "/config";
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
     struct remote_response a;
 
     json_put_open(&body, NULL, '{');
-    int rc = put_rule(s, "--level", RULE_LEVEL, &body, e);
-
-    if (rc == 0)
-        rc = put_rule(s, "--meaning", RULE_MEANING, &body, e);
+    TRY(put_rule(s, "--level", RULE_LEVEL, &body, e));
+    int rc = put_rule(s, "--meaning", RULE_MEANING, &body, e);
     json_put_close(&body, '}');
     if (rc == 0 && args_has(s->args, "--meaning") && now->meaning == NULL)
         rc = err_set(e, LEAT_EUNSUPPORTED,
@@ -181,7 +173,6 @@ static int change_rules(struct schema_run *s, const struct rest_client_subject *
     }
     if (rc == 0 && body.n > strlen("{}"))
         rc = rest_client_send(&s->client, "PUT", path, buf_bytes(&body), &a, e);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -190,14 +181,10 @@ static int config(struct schema_run *s, struct err *e)
     static const char *const columns[] = {"subject", "level", "meaning", NULL};
     const char *name = s->n_operands > 0 ? s->operands[0] : NULL;
     struct rest_client_subject subject;
-    int rc = rest_client_subject(&s->client, name, &subject, e);
 
-    if (rc == 0)
-        rc = change_rules(s, &subject, e);
-    if (rc == 0)
-        rc = rest_client_subject(&s->client, name, &subject, e);
-    if (rc != 0)
-        return rc;
+    TRY(rest_client_subject(&s->client, name, &subject, e));
+    TRY(change_rules(s, &subject, e));
+    TRY(rest_client_subject(&s->client, name, &subject, e));
     json_put_open(&s->json, NULL, '{');
     rest_client_put_subject(&subject, &s->json);
     json_put_close(&s->json, '}');
@@ -251,17 +238,14 @@ static int delete_schema(struct schema_run *s, struct err *e)
     struct remote_response a;
     const char *name;
     int32_t version;
-    int rc = schema_run_split(s, s->operands[0], &name, &version, e);
 
-    if (rc == 0)
-        rc = confirm_deletion(s, name, &version, e);
-    if (rc != 0)
-        return rc;
+    TRY(schema_run_split(s, s->operands[0], &name, &version, e));
+    TRY(confirm_deletion(s, name, &version, e));
     const char *path =
         rest_client_path(&s->client, "/subjects/", name,
                          version != 0 ? arena_printf(&s->api.arena, "/versions/%d", version) : "");
 
-    rc = rest_client_send(&s->client, "DELETE", path, BYTES_NULL, &a, e);
+    int rc = rest_client_send(&s->client, "DELETE", path, BYTES_NULL, &a, e);
     if (permanent && (rc == 0 || rc == LEAT_ENOTFOUND)) // a hard delete must follow a soft one
         rc = rest_client_send(&s->client, "DELETE",
                               arena_printf(&s->api.arena, "%s?permanent=true", path), BYTES_NULL,

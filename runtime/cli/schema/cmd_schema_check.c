@@ -69,45 +69,38 @@ static int put_reference(struct schema_run *s, const char *word, struct buf *out
 static int read_references(struct schema_run *s, struct value *out, struct err *e)
 {
     struct arena *a = &s->api.arena;
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
     const char *word;
-    int rc = 0;
 
     buf_append_byte(&json, '[');
-    for (size_t i = 0; rc == 0 && (word = args_nth(s->args, "--reference", i)) != NULL; i++)
-        rc = put_reference(s, word, &json, e);
+    for (size_t i = 0; (word = args_nth(s->args, "--reference", i)) != NULL; i++)
+        TRY(put_reference(s, word, &json, e));
     json_put_close(&json, ']');
-    if (rc == 0)
-        rc = value_decode(FORMAT_JSON, arena_copy(a, buf_bytes(&json)), a, out, e);
-    buf_deinit(&json);
-    return rc;
+    return value_decode(FORMAT_JSON, arena_copy(a, buf_bytes(&json)), a, out, e);
 }
 
 static int read_draft(struct schema_run *s, const char *file, struct rest_client_schema *out,
                       struct err *e)
 {
     const char *type = args_get(s->args, "--type", NULL);
-    struct buf text = BUF_EMPTY;
-    int rc = 0;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     *out = (struct rest_client_schema){0};
     if (type != NULL)
-        rc = rest_client_kind(bytes_str(type), &out->kind, e);
+        TRY(rest_client_kind(bytes_str(type), &out->kind, e));
     else if (!kind_by_name(file, &out->kind))
-        rc = err_set(e, LEAT_EUSAGE,
-                     "%s does not end in .avsc, .json or .proto: use --type avro, json or protobuf",
-                     file);
-    if (rc == 0)
-        rc = whole_file_read(file, SCHEMA_BYTES_MAX, &text, e);
-    if (rc == 0 && out->kind == SCHEMA_PROTOBUF) {
+        return err_set(
+            e, LEAT_EUSAGE,
+            "%s does not end in .avsc, .json or .proto: use --type avro, json or protobuf", file);
+    TRY(whole_file_read(file, SCHEMA_BYTES_MAX, &text, e));
+    if (out->kind == SCHEMA_PROTOBUF) {
         out->text =
             arena_copy(&s->api.arena, edited_text_skip_bom(bytes_of(buf_cstr(&text), text.n)));
         schema_run_find_imports(s, file, out);
-    } else if (rc == 0) {
-        rc = schema_files_text(file, buf_bytes(&text), &s->api.arena, &out->text, e);
+    } else {
+        TRY(schema_files_text(file, buf_bytes(&text), &s->api.arena, &out->text, e));
     }
-    buf_deinit(&text);
-    return rc == 0 ? read_references(s, &out->references, e) : rc;
+    return read_references(s, &out->references, e);
 }
 
 // Gets the subject from --subject, or else from the file name without its extension.
@@ -115,7 +108,7 @@ static int subject_of(struct schema_run *s, const char *file, const char **out, 
 {
     const char *slash = strrchr(file, '/'), *name = slash != NULL ? slash + 1 : file;
     const char *dot = strrchr(name, '.');
-    struct buf stem = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf stem = BUF_EMPTY;
     int32_t version;
 
     *out = args_get(s->args, "--subject", NULL);
@@ -130,10 +123,7 @@ static int subject_of(struct schema_run *s, const char *file, const char **out, 
         buf_append_byte(&stem, is_slash ? '/' : (uint8_t)*p);
         p += is_slash || is_percent ? 2 : 0;
     }
-    int rc = schema_run_split(s, arena_strdup(&s->api.arena, buf_cstr(&stem)), out, &version, e);
-
-    buf_deinit(&stem);
-    return rc;
+    return schema_run_split(s, arena_strdup(&s->api.arena, buf_cstr(&stem)), out, &version, e);
 }
 
 static int file_by_subject(struct catalog *c, const char *subject, int32_t version, struct arena *a,
@@ -213,12 +203,11 @@ static bool finds_server(struct schema_run *s)
 static int review_by_server(struct schema_run *s, const struct proposal *p, struct err *e)
 {
     const char *path = api_client_path(&s->api, "/v1/schemas/", bytes_str(p->subject), "/check");
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
     rest_client_put_request(&p->draft, "type", &body);
     int rc = api_client_request(&s->api, path, buf_bytes(&body), e);
 
-    buf_deinit(&body);
     return rc == 0 ? value_write_json(&s->api.root, &s->json, e) : rc;
 }
 
@@ -235,11 +224,9 @@ static int review_by_files(struct schema_run *s, const struct proposal *p, struc
 {
     struct arena *a = &s->api.arena;
     const struct schema *older, *next;
-    int rc = rest_client_parse(&s->client, &p->draft, &next, e);
 
-    if (rc != 0)
-        return rc;
-    rc = parse_project_file(s, p->subject, CATALOG_LATEST, &older, e);
+    TRY(rest_client_parse(&s->client, &p->draft, &next, e));
+    int rc = parse_project_file(s, p->subject, CATALOG_LATEST, &older, e);
     if (rc != 0 && rc != LEAT_ENOTFOUND)
         return rc;
     enum schema_kind kind = rc == 0 ? older->source.kind : p->draft.kind;
@@ -294,7 +281,7 @@ static void print_changes(struct schema_run *s, const struct value *result,
         return;
     struct table_print *t = table_print_new(columns, n);
     struct table_style style = output_style(s->args);
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     for (size_t i = 0; i < rows.n * n; i++) {
         struct bytes cell = json_get_bytes(&rows.items[i / n], columns[i % n], &q->arena);
@@ -308,7 +295,6 @@ static void print_changes(struct schema_run *s, const struct value *result,
     style.width = 0; // never truncate a cell; let the terminal wrap long lines
     table_print_append(t, &style, &text);
     fputs(buf_cstr(&text), stdout);
-    buf_deinit(&text);
     if (json_get_flag(result, "incomplete", &q->arena))
         fprintf(stderr, "only the first %d changes of each kind are listed\n", FINDINGS_MAX);
 }
@@ -379,12 +365,9 @@ static bool is_refused(struct schema_run *s)
 int schema_run_check(struct schema_run *s, struct err *e)
 {
     struct proposal p;
-    int rc = proposal_read(s, false, &p, e);
 
-    if (rc == 0)
-        rc = get_review(s, &p, e);
-    if (rc != 0)
-        return rc;
+    TRY(proposal_read(s, false, &p, e));
+    TRY(get_review(s, &p, e));
     s->refused = is_refused(s);
     print_review(s);
     return 0;
@@ -462,35 +445,28 @@ static int read_side(struct schema_run *s, const char *word, const struct schema
     enum schema_kind kind;
     const char *subject;
     int32_t version;
-    int rc;
 
     if (kind_by_name(word, &kind) || strcmp(word, "-") == 0 || is_file(word)) {
-        rc = read_draft(s, word, &one, e);
-        if (rc == 0 && one.kind == SCHEMA_PROTOBUF && one.imports == NULL && s->client.send != NULL)
-            rc = err_wrap(e, schema_run_refer_to_imports(s, NULL, false, &one, e), "%s", word);
+        TRY(read_draft(s, word, &one, e));
+        if (one.kind == SCHEMA_PROTOBUF && one.imports == NULL && s->client.send != NULL)
+            return err_wrap(e, schema_run_refer_to_imports(s, NULL, false, &one, e), "%s", word);
     } else if (s->client.send != NULL) {
-        rc = schema_run_fetch(s, word, &subject, &one, e);
+        TRY(schema_run_fetch(s, word, &subject, &one, e));
     } else {
-        rc = schema_run_split(s, word, &subject, &version, e);
-        return rc != 0 ? rc
-                       : parse_project_file(s, subject, version != 0 ? version : CATALOG_LATEST,
-                                            out, e);
+        TRY(schema_run_split(s, word, &subject, &version, e));
+        return parse_project_file(s, subject, version != 0 ? version : CATALOG_LATEST, out, e);
     }
-    return rc != 0 ? rc : err_wrap(e, rest_client_parse(&s->client, &one, out, e), "%s", word);
+    return err_wrap(e, rest_client_parse(&s->client, &one, out, e), "%s", word);
 }
 
 int schema_run_diff(struct schema_run *s, struct err *e)
 {
     static const char *const columns[] = {"field", "change"};
     const struct schema *older = NULL, *newer = NULL;
-    int rc = connect_or_use_files(s, e);
 
-    if (rc == 0)
-        rc = read_side(s, s->operands[0], &older, e);
-    if (rc == 0)
-        rc = read_side(s, s->operands[1], &newer, e);
-    if (rc != 0)
-        return rc;
+    TRY(connect_or_use_files(s, e));
+    TRY(read_side(s, s->operands[0], &older, e));
+    TRY(read_side(s, s->operands[1], &newer, e));
     json_put_open(&s->json, NULL, '{');
     json_put_text(&s->json, "older", s->operands[0]);
     json_put_text(&s->json, "newer", s->operands[1]);

@@ -71,7 +71,7 @@ static void conflict(struct import *m, const struct image_version *v, const char
 static bool is_same_schema(struct import *m, const struct image_schema *a,
                            const struct image_schema *b)
 {
-    struct buf text_a = BUF_EMPTY, text_b = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text_a = BUF_EMPTY, text_b = BUF_EMPTY;
     const struct schema *parsed_a, *parsed_b;
 
     if (contents_eq(&a->contents, &b->contents))
@@ -85,8 +85,6 @@ static bool is_same_schema(struct import *m, const struct image_schema *a,
     schema_print(parsed_a, 0, &text_a);
     schema_print(parsed_b, 0, &text_b);
     bool same = bytes_eq(buf_bytes(&text_a), buf_bytes(&text_b));
-    buf_deinit(&text_a);
-    buf_deinit(&text_b);
     return same;
 }
 

@@ -36,7 +36,7 @@ static const char *path_of_part(const struct pull *p, size_t i)
 
 static int write_text(struct pull *p, const char *path, struct bytes text, struct err *e)
 {
-    struct buf now = BUF_EMPTY, before = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf now = BUF_EMPTY, before = BUF_EMPTY;
     int rc = 0;
 
     json_pretty_print(text, SCHEMA_BYTES_MAX, &now);
@@ -45,8 +45,6 @@ static int write_text(struct pull *p, const char *path, struct bytes text, struc
         rc = file_replace(p->fs, ".", path, buf_bytes(&now), false, e);
         p->changed = true;
     }
-    buf_deinit(&now);
-    buf_deinit(&before);
     return rc;
 }
 
@@ -80,19 +78,16 @@ static int write_parts(struct pull *p, struct err *e)
 static int inline_references(struct rest_client *c, const struct rest_client_schema *one,
                              struct schema_text *out, struct err *e)
 {
-    struct buf resolved = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf resolved = BUF_EMPTY;
     const struct schema *parsed;
-    int rc = rest_client_parse(c, one, &parsed, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(rest_client_parse(c, one, &parsed, e));
     *out = parsed->source;
     if (one->kind == SCHEMA_AVRO && out->n_parts > 0) {
         schema_print(parsed, SCHEMA_RESOLVED, &resolved);
         *out =
             (struct schema_text){SCHEMA_AVRO, arena_copy(c->arena, buf_bytes(&resolved)), NULL, 0};
     }
-    buf_deinit(&resolved);
     return 0;
 }
 
@@ -101,14 +96,12 @@ static int pull_one(struct rest_client *c, const char *subject, int32_t version,
 {
     struct pull p = {.fs = fs_posix(), .arena = c->arena, .subject = subject, .version = version};
     struct rest_client_schema one;
-    int rc = rest_client_explain(c, subject, rest_client_version(c, subject, version, &one, e), e);
 
-    if (rc != 0)
-        return rc;
+    TRY(rest_client_explain(c, subject, rest_client_version(c, subject, version, &one, e), e));
     const char *file = path_of(&p, schema_run_extension(one.kind));
 
     p.parts = path_of(&p, ".refs");
-    rc = inline_references(c, &one, &p.text, e);
+    int rc = inline_references(c, &one, &p.text, e);
     if (rc == LEAT_EINVAL && one.kind == SCHEMA_PROTOBUF)
         rc = e->code = LEAT_EUNSUPPORTED;
     if (rc == 0)
@@ -136,7 +129,7 @@ static int pull_one(struct rest_client *c, const char *subject, int32_t version,
 static int pull_all(struct schema_run *s, struct err *e)
 {
     struct rest_client client = s->client;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     const char **names;
     int rc = rest_client_subjects(&s->client, &names, e);
 
@@ -149,7 +142,6 @@ static int pull_all(struct schema_run *s, struct err *e)
         }
         arena_reset(&arena);
     }
-    arena_deinit(&arena);
     return rc;
 }
 

@@ -74,11 +74,9 @@ static int resolve_local(struct resolver *r, struct bytes text, struct reference
     struct rest_client *c = r->client;
     const char *find = rest_client_path(c, "/subjects/", ref->subject, "");
     struct remote_response a;
-    int rc = set_references(r, ref->subject, &file, e);
 
-    if (rc != 0)
-        return rc;
-    rc = rest_client_post(c, find, &file, &a, e);
+    TRY(set_references(r, ref->subject, &file, e));
+    int rc = rest_client_post(c, find, &file, &a, e);
 
     bool is_new = rc == LEAT_ENOTFOUND;
     if (is_new && !r->registers)

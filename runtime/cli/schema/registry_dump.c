@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/base/number.h"
 #include "runtime/client/kafka/client.h"
@@ -142,7 +143,7 @@ static int read_version(struct rest_reader *x, const char *versions, struct imag
 {
     const char *path = arena_printf(&x->tmp, "%s/%d?deleted=true", versions, entry->version);
     struct value_object o;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     int64_t id = 0;
 
     int rc = get(x, path, &arena, false, &o);
@@ -153,7 +154,6 @@ static int read_version(struct rest_reader *x, const char *versions, struct imag
         rc = contents_read(&o, &arena, &entry->contents, x->e);
     if (rc == 0)
         rc = image_put(&x->h->image, entry, x->e);
-    arena_deinit(&arena);
     return err_wrap(x->e, rc, "%s@%d", entry->subject.p, entry->version);
 }
 
@@ -172,23 +172,21 @@ static int read_subject(struct rest_reader *x, const char *subject)
     const char *path =
         arena_printf(&x->tmp, "/subjects/%s/versions", remote_escape(&x->tmp, subject));
     struct value_object all, live = {0};
-    int rc = get(x, arena_printf(&x->tmp, "%s?deleted=true", path), &x->tmp, true, &all);
 
-    if (rc == 0)
-        rc = get(x, path, &x->tmp, true, &live);
-    for (const struct value *v = all.values; rc == 0 && all.n-- > 0; v++) {
+    TRY(get(x, arena_printf(&x->tmp, "%s?deleted=true", path), &x->tmp, true, &all));
+    TRY(get(x, path, &x->tmp, true, &live));
+    for (const struct value *v = all.values; all.n-- > 0; v++) {
         int64_t n;
 
         if (v->type != VALUE_LAZY || number_parse_int(v->s, &n) != 0 || n < 1 || n > INT32_MAX)
             return bad_response(x, path);
-        rc = read_version(x, path,
-                          &(struct image_entry){.subject = bytes_str(subject),
-                                                .version = (int32_t)n,
-                                                .deleted = !is_among(&live, v)});
-        if (rc == 0)
-            rc = check_size(x->h, x->e);
+        TRY(read_version(x, path,
+                         &(struct image_entry){.subject = bytes_str(subject),
+                                               .version = (int32_t)n,
+                                               .deleted = !is_among(&live, v)}));
+        TRY(check_size(x->h, x->e));
     }
-    return rc != 0 ? rc : read_rules(x, subject);
+    return read_rules(x, subject);
 }
 
 int registry_dump_of_registry(struct registry_dump *h, struct remote *r, struct err *e)
@@ -196,7 +194,7 @@ int registry_dump_of_registry(struct registry_dump *h, struct remote *r, struct 
     struct rest_reader x = {.h = h, .remote = r, .e = e};
     struct value_object subjects;
     struct progress progress;
-    struct arena names = {0};
+    SCOPED(arena_deinit) struct arena names = {0};
 
     int rc = get(&x, "/subjects?deleted=true", &names, true, &subjects);
     if (rc == 0 && subjects.values == NULL)
@@ -216,7 +214,6 @@ int registry_dump_of_registry(struct registry_dump *h, struct remote *r, struct 
     }
     progress_end(&progress);
     arena_deinit(&x.tmp);
-    arena_deinit(&names);
     return rc;
 }
 
@@ -242,7 +239,7 @@ static int read_records(struct registry_dump *h, struct kafka_client *c, int64_t
 {
     struct kafka_message m;
     struct progress progress;
-    struct arena tmp = {0};
+    SCOPED(arena_deinit) struct arena tmp = {0};
     int rc;
 
     progress_start(&progress, progress_bar(), TOPIC, end);
@@ -254,7 +251,6 @@ static int read_records(struct registry_dump *h, struct kafka_client *c, int64_t
             break;
     }
     progress_end(&progress);
-    arena_deinit(&tmp);
     if (rc == KAFKA_NOTHING)
         return err_set(e, LEAT_ECONNECT, "the cluster has stopped sending the records of " TOPIC);
     return rc == KAFKA_END ? 0 : rc;
@@ -266,13 +262,11 @@ int registry_dump_of_topic(struct registry_dump *h, const struct kafka_access *c
     struct kafka_options options = {.access = *cluster, .role = KAFKA_CONSUMER};
     struct kafka_topic *t = NULL;
     struct kafka_client *c;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     size_t n;
-    int rc = kafka_open(&c, &options, e);
 
-    if (rc != 0)
-        return rc;
-    rc = kafka_topics(c, TOPIC, &arena, &t, &n, e);
+    TRY(kafka_open(&c, &options, e));
+    int rc = kafka_topics(c, TOPIC, &arena, &t, &n, e);
     if (rc == 0 && t->n_partitions != 1)
         rc = err_set(e, LEAT_EINVAL,
                      TOPIC " has %d partitions, but a registry's topic has exactly one",
@@ -284,6 +278,5 @@ int registry_dump_of_topic(struct registry_dump *h, const struct kafka_access *c
     if (rc == 0)
         rc = read_records(h, c, t->end[0], e);
     kafka_close(c);
-    arena_deinit(&arena);
     return rc;
 }

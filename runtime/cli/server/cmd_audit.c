@@ -49,7 +49,7 @@ static void print_line(const struct value *record, struct arena *a)
                  {"resource_type", "  ", ""}, {"resource", " ", ""},      {"detail", "  (", ")"},
                  {"reason", "  reason: ", ""}};
     int64_t count = json_get_int(record, "count", 1, a);
-    struct buf line = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf line = BUF_EMPTY;
 
     buf_printf(&line, "%s  %-12s", json_get_text(record, "time", "", a),
                json_get_text(record, "verdict", "", a));
@@ -62,7 +62,6 @@ static void print_line(const struct value *record, struct arena *a)
     if (count > 1)
         buf_printf(&line, "  %lld times", (long long)count);
     terminal_printf(stdout, "%s\n", buf_cstr(&line));
-    buf_deinit(&line);
 }
 
 static bool has(struct reader *r, const struct value *record, const char *field, const char *wanted)
@@ -96,13 +95,10 @@ static int find_range(struct reader *r, int64_t *start, int64_t *end, struct err
     struct kafka_options o = {.role = KAFKA_CONSUMER, .stop = r->stop};
     struct kafka_topic *t;
     size_t n;
-    int rc = client_access(r->args, &r->names, &o.access, e);
 
-    if (rc == 0)
-        rc = kafka_open(&r->client, &o, e);
-    if (rc != 0)
-        return rc;
-    rc = kafka_topics(r->client, AUDIT_TOPIC, &r->names, &t, &n, e);
+    TRY(client_access(r->args, &r->names, &o.access, e));
+    TRY(kafka_open(&r->client, &o, e));
+    int rc = kafka_topics(r->client, AUDIT_TOPIC, &r->names, &t, &n, e);
     if (rc == LEAT_ENOTFOUND || (rc == 0 && t->n_partitions != 1))
         return err_set(e, LEAT_ENOTFOUND,
                        "there is no audit topic, or no permission to read it: only a server with "

@@ -30,7 +30,7 @@ static int make_link(struct api_client *q, char **link, struct err *e)
     const char *scheme = at->tls != NULL ? "https" : "http";
     // The listener for local commands has no console, and responds with the address of one.
     const char *own_page = arena_printf(arena, "%s://%s/console/", scheme, address);
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
     struct value root, code;
 
     q->timeout_ms = RESPONSE_TIMEOUT_MS;
@@ -47,7 +47,6 @@ static int make_link(struct api_client *q, char **link, struct err *e)
                              json_get_text(&root, "console", own_page, arena), BYTES_FMT(code.s));
     else if (rc == 0)
         rc = err_set(e, LEAT_EPROTO, "%s://%s is not a leat server", scheme, at->address);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -93,13 +92,12 @@ static void show_link(const struct args *a, char *link)
 
 static int console_run(struct args *a)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
     char *link = NULL;
 
     if (api_client_open(&q, a, &e) == 0 && make_link(&q, &link, &e) == 0 && link != NULL)
         show_link(a, link);
-    api_client_close(&q);
     return link != NULL ? EXIT_OK : command_failed(a, &e);
 }
 

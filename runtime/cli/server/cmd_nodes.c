@@ -195,7 +195,7 @@ static int edit_secrets(const struct args *a, enum peer_secret_step step)
 {
     const char *path = a->positional[1];
     struct tls_peer_key_list list;
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
     struct err e = {0};
 
     if (peer_secret_edit(path, step, &e) != 0 || peer_secret_load(path, &list, &e) != 0) {
@@ -218,14 +218,13 @@ static int edit_secrets(const struct args *a, enum peer_secret_step step)
     json_put_close(&json, ']');
     json_put_close(&json, '}');
     puts(buf_cstr(&json));
-    buf_deinit(&json);
     return EXIT_OK;
 }
 
 static int create_secret(const struct args *a)
 {
     const char *path = a->positional[1];
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
     struct err e = {0};
 
     if (peer_secret_create(path, &e) != 0) {
@@ -242,7 +241,6 @@ static int create_secret(const struct args *a)
                         "--secret %s.\n",
                         path, path);
     }
-    buf_deinit(&json);
     return EXIT_OK;
 }
 

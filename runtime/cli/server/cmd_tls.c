@@ -66,10 +66,8 @@ static int store(struct authority *ca, const char *path, const struct buf *pem, 
 {
     const char *temporary = arena_printf(&ca->arena, "%s.new", path);
     int keep = geteuid() == 0 ? REPLACE_KEEP_OWNER : 0;
-    int rc = plain_replace(path, temporary, buf_bytes(pem), keep, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(plain_replace(path, temporary, buf_bytes(pem), keep, e));
     ASSERT(ca->n_written < FILES_MAX);
     ca->written[ca->n_written].path = path;
     ca->written[ca->n_written++].purpose = purpose;
@@ -172,14 +170,11 @@ static int create_authority(struct authority *ca, struct err *e)
 
     r.issuer = NULL;
     r.until_ms = ca->now_ms + HOUR_MS * 24 * AUTHORITY_DAYS;
-    int rc = tls_issue(&r, &ca->pair, e);
-    if (rc == 0)
-        rc = store(ca, path_of(ca, "ca", ".key"), &ca->pair.key,
-                   "the authority's key: whoever has it can issue certificates", e);
-    if (rc == 0)
-        rc = store(ca, path_of(ca, "ca", ".pem"), &ca->pair.cert,
-                   "the authority's certificate: give it to every client", e);
-    return rc;
+    TRY(tls_issue(&r, &ca->pair, e));
+    TRY(store(ca, path_of(ca, "ca", ".key"), &ca->pair.key,
+              "the authority's key: whoever has it can issue certificates", e));
+    return store(ca, path_of(ca, "ca", ".pem"), &ca->pair.cert,
+                 "the authority's certificate: give it to every client", e);
 }
 
 // Issues the server's certificate, for the key in `server` or a new one.
@@ -189,12 +184,10 @@ static int issue_server(struct authority *ca, struct tls_pair *server, struct er
     bool has_key = server->key.n > 0;
 
     r.hosts = &ca->hosts;
-    int rc = tls_issue(&r, server, e);
-    if (rc == 0 && !has_key)
-        rc = store(ca, path_of(ca, "server", ".key"), &server->key, "the server's key", e);
-    if (rc == 0)
-        rc = store(ca, path_of(ca, "server", ".pem"), &server->cert, "the server's certificate", e);
-    return rc;
+    TRY(tls_issue(&r, server, e));
+    if (!has_key)
+        TRY(store(ca, path_of(ca, "server", ".key"), &server->key, "the server's key", e));
+    return store(ca, path_of(ca, "server", ".pem"), &server->cert, "the server's certificate", e);
 }
 
 static int issue_client(struct authority *ca, const char *name, struct err *e)
@@ -216,14 +209,13 @@ static int issue_client(struct authority *ca, const char *name, struct err *e)
 static int update_revoked(struct authority *ca, struct bytes cert, struct err *e)
 {
     const char *path = path_of(ca, "revoked", ".pem");
-    struct buf list = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf list = BUF_EMPTY;
     int rc = io_file_load(path, FILE_BYTES_MAX, &list, e);
 
     if (rc == 0 || rc == LEAT_ENOTFOUND)
         rc = tls_revoke(&ca->pair, cert, &list, e);
     if (rc == 0)
         rc = store(ca, path, &list, "the list of revoked client certificates", e);
-    buf_deinit(&list);
     return rc;
 }
 
@@ -293,7 +285,7 @@ static int renew(struct authority *ca, struct err *e)
 static int revoke_client(struct authority *ca, struct err *e)
 {
     const char *name = ca->args->positional[1], *path = path_of(ca, name, ".pem");
-    struct buf cert = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf cert = BUF_EMPTY;
     int rc = check_client_name(name, e);
 
     if (rc == 0)
@@ -302,7 +294,6 @@ static int revoke_client(struct authority *ca, struct err *e)
         rc = io_file_load(path, FILE_BYTES_MAX, &cert, e);
     if (rc == 0 && (rc = update_revoked(ca, bytes_str(buf_cstr(&cert)), e)) < 0)
         err_wrap(e, rc, "cannot revoke %s", path);
-    buf_deinit(&cert);
     return rc;
 }
 
@@ -310,7 +301,7 @@ static int revoke_client(struct authority *ca, struct err *e)
 
 static void print_json(const struct authority *ca, bool has_issued)
 {
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
 
     json_put_open(&json, NULL, '{');
     json_put_open(&json, "files", '[');
@@ -324,7 +315,6 @@ static void print_json(const struct authority *ca, bool has_issued)
     json_put_time(&json, "expires", has_issued ? ca->until_ms / 1000 * 1000 : INT64_MIN);
     json_put_close(&json, '}');
     puts(buf_cstr(&json));
-    buf_deinit(&json);
 }
 
 static void print_text(const struct authority *ca, bool has_issued)

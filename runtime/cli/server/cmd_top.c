@@ -81,7 +81,7 @@ static void fetch_parked(struct top *t)
     struct overview *o = &t->overview;
     const char *job = overview_text(o, &o->jobs[o->selected].status, "job");
     struct value page, items = VALUE_OF_MISSING;
-    struct buf path = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf path = BUF_EMPTY;
     struct err e = {0};
 
     buf_printf(&path, "/v1/parked?limit=%d&job=", terminal_height(stdout));
@@ -89,7 +89,6 @@ static void fetch_parked(struct top *t)
     if (api_client_send(&t->api, "GET", buf_cstr(&path), BYTES_NULL, &t->response, &e) == 0 &&
         value_decode(FORMAT_JSON, buf_bytes(&t->response), &o->arena, &page, &e) == 0)
         items = json_get(&page, "items", &o->arena);
-    buf_deinit(&path);
     buf_clear(&t->parked);
     if (value_count(&items) > 0)
         list_parked(t, job, &items);
@@ -108,7 +107,7 @@ static const char *shown_address(const struct top *t)
 static void draw(struct top *t)
 {
     struct overview *o = &t->overview;
-    struct buf lines = BUF_EMPTY, parked = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf lines = BUF_EMPTY, parked = BUF_EMPTY;
     struct arena of_status = o->arena; // only a new status frees this, so draw in another arena
     int height = terminal_height(stdout) - 1;
 
@@ -131,8 +130,6 @@ static void draw(struct top *t)
                 t->view == VIEW_JOBS
                     ? "↑↓ select   Enter job   p parked   q quit"
                     : "↑↓ other job   Enter details   p parked   Esc back   q quit");
-    buf_deinit(&lines);
-    buf_deinit(&parked);
     arena_deinit(&o->arena);
     o->arena = of_status;
 }
@@ -169,10 +166,8 @@ static int show(struct top *t, struct err *e)
 {
     int64_t due = clock_mono_ms(clock_system()) + REFRESH_MS;
     struct screen screen;
-    int rc = screen_open(&screen, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(screen_open(&screen, e));
     t->overview.selectable = true;
     t->api.timeout_ms = REFRESH_MS; // short, since a request blocks the keyboard
     while (t->left > 0) {
@@ -194,7 +189,7 @@ static int show(struct top *t, struct err *e)
 
 static int print(struct top *t, bool json, struct err *e)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
     int rc = 0;
 
     while (rc == 0) {
@@ -211,7 +206,6 @@ static int print(struct top *t, bool json, struct err *e)
         poll(NULL, 0, REFRESH_MS);
         rc = fetch_status(t, e);
     }
-    buf_deinit(&text);
     return rc;
 }
 

@@ -147,7 +147,7 @@ static void add_finding(struct report *r, const struct verify_datadir_finding *f
 
 static void print_finding(const struct report *r, const struct verify_datadir_finding *f)
 {
-    struct buf what = BUF_EMPTY, lines = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf what = BUF_EMPTY, lines = BUF_EMPTY;
 
     if (f->topic != NULL)
         buf_printf(&what, "partition %s/%d: ", f->topic, f->partition);
@@ -155,8 +155,6 @@ static void print_finding(const struct report *r, const struct verify_datadir_fi
     wrap_append(&lines, stdout, 2, "%s", buf_cstr(&what));
     wrap_append(&lines, stdout, 2, "%s", verdict_of(r, f).advice);
     terminal_printf(stdout, "%s: %s\n%s\n", verdict_of(r, f).kind, f->path, buf_cstr(&lines));
-    buf_deinit(&what);
-    buf_deinit(&lines);
 }
 
 // Tells the server about a damaged partition. The findings of one partition are consecutive.
@@ -194,7 +192,7 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
 static void check_copies(struct report *r)
 {
     struct copy_check check = {.data_dir = r->verify.dir};
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
 
     for (const char **at = job_instances(check.data_dir, &arena); *at != NULL; at++) {
         struct verify_finding what = {
@@ -216,7 +214,6 @@ static void check_copies(struct report *r)
                                    NULL, -1, &what});
     }
     copy_check_deinit(&check);
-    arena_deinit(&arena);
 }
 
 static void report_mirror(struct report *r, enum verify_datadir_subject subject, const char *path,
@@ -273,7 +270,7 @@ static void check_job_mirrors(struct report *r, struct api_client *q, const char
 
 static void check_mirrors(struct report *r, bool skips)
 {
-    struct api_client q = {0};
+    SCOPED(api_client_close) struct api_client q = {0};
     const char *dir = r->verify.dir;
     const char *why = skips ? "--no-mirrors was given" : "no server runs on this directory";
 
@@ -284,7 +281,6 @@ static void check_mirrors(struct report *r, bool skips)
     }
     if (r->n_mirrors == 0 && !r->has_uncompared_mirrors)
         report_mirror(r, VERIFY_DATADIR_UNCOMPARED_MIRROR, dir, why);
-    api_client_close(&q);
 }
 
 static void print_summary(struct report *r)
@@ -299,7 +295,7 @@ static void print_summary(struct report *r)
                   {"segment", "segments", s->sound.segments},
                   {"record", "records", s->sound.records},
                   {"byte", "bytes", s->sound.bytes}};
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     if (r->json) {
         json_put_open(&out, NULL, '{');
@@ -338,7 +334,6 @@ static void print_summary(struct report *r)
                        (long long)s->undecided_views, (long long)s->views + s->undecided_views);
     }
     terminal_write(stdout, buf_bytes(&out));
-    buf_deinit(&out);
 }
 
 static int accept_metadata(const char *dir, struct err *e)

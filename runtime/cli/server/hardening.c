@@ -235,18 +235,14 @@ int hardening_apply(struct serve_settings *s, bool development, struct err *e)
 {
     struct server_config *c = &s->config;
     bool changes_user = s->file.user != NULL && !development;
-    int rc = 0;
 
     if (!c->auth.enabled && !has_tls(&c->kafka) && !has_tls(&c->http) &&
         !has_tls(&c->registry.listeners) && c->peer.secret_file == NULL && c->peer.tls == NULL &&
         !changes_user && !s->file.landlock.on)
         return 0;
     if (changes_user)
-        rc = change_user(s, e);
-    if (rc == 0)
-        rc = privileges_protect_memory(e);
-    if (rc != 0)
-        return rc;
+        TRY(change_user(s, e));
+    TRY(privileges_protect_memory(e));
     c->process = (struct server_process){.user = user_name(&s->arena), .root = geteuid() == 0};
     return s->file.landlock.on ? confine(s, e) : 0;
 }

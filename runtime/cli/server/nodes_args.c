@@ -124,24 +124,22 @@ int nodes_args_merge(const struct args *a, bool development, struct serve_settin
             file->lag_timeout_ms != 0 ? file->lag_timeout_ms : NODES_LAG_TIMEOUT_DEFAULT_MS,
         .wait_for_stop = signals_wait_for_stop};
 
-    int rc = refuse_contradictions(a, development, s, e);
-    for (size_t i = 0; rc == 0 && (text = nth_peer(a, file, i)) != NULL; i++) {
-        rc = add_peer(s, text, e);
+    TRY(refuse_contradictions(a, development, s, e));
+    for (size_t i = 0; (text = nth_peer(a, file, i)) != NULL; i++) {
+        TRY(add_peer(s, text, e));
     }
-    if (rc == 0 && c->n_peers < 3) {
+    if (c->n_peers < 3) {
         return err_set(e, LEAT_EUSAGE,
                        "a cluster needs at least three peers, this node included, but has %zu: "
                        "with two nodes, the loss of either one stops writes. List three, or none",
                        c->n_peers);
     }
-    if (rc == 0 && c->rack != NULL && (c->rack[0] == 0 || strlen(c->rack) >= NODE_RACK_SIZE)) {
+    if (c->rack != NULL && (c->rack[0] == 0 || strlen(c->rack) >= NODE_RACK_SIZE)) {
         return err_set(e, LEAT_EUSAGE, "--rack and nodes.rack expect a name of 1 to %d bytes",
                        NODE_RACK_SIZE - 1);
     }
-    if (rc == 0) {
-        rc = read_timeout(a, "--node-timeout", &c->timeout_ms, e);
-    }
-    return rc == 0 ? read_timeout(a, "--lag-timeout", &c->lag_timeout_ms, e) : rc;
+    TRY(read_timeout(a, "--node-timeout", &c->timeout_ms, e));
+    return read_timeout(a, "--lag-timeout", &c->lag_timeout_ms, e);
 }
 
 // --- finding this node ---
@@ -262,11 +260,8 @@ int nodes_args_find_self(struct serve_settings *s, struct err *e)
     struct nodes_config *nodes = &s->config.nodes;
     struct peer_config *c = &s->config.peer;
     const char *found = NULL;
-    int rc = wait_for_own_name(s, e);
 
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(wait_for_own_name(s, e));
     for (size_t i = 0; i < nodes->n_peers; i++) {
         if (!may_be_self(c, nodes->peers[i])) {
             continue;

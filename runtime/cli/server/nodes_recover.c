@@ -11,7 +11,7 @@
 
 static void print_json(const struct recovery_survey *s, bool is_recovered)
 {
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
 
     json_put_open(&json, NULL, '{');
     json_put_text(&json, "cluster_id", s->cluster_id);
@@ -29,7 +29,6 @@ static void print_json(const struct recovery_survey *s, bool is_recovered)
     json_put_bool(&json, "recovered", is_recovered);
     json_put_close(&json, '}');
     puts(buf_cstr(&json));
-    buf_deinit(&json);
 }
 
 static void print_survey(const char *dir, const struct recovery_survey *s)

@@ -7,8 +7,8 @@
 
 void partition_damage_report(const char *data_dir, const char *topic, int32_t partition)
 {
-    struct buf body = BUF_EMPTY;
-    struct api_client q;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
 
     json_put_open(&body, NULL, '{');
@@ -20,8 +20,6 @@ void partition_damage_report(const char *data_dir, const char *topic, int32_t pa
         terminal_warning(CODE("operation-failed"),
                          "cannot tell the server about the damage in %s/%d: %s", topic, partition,
                          e.text);
-    api_client_close(&q);
-    buf_deinit(&body);
 }
 
 // Returns why the server's status in `q` shows damage, or NULL.
@@ -50,7 +48,7 @@ void partition_damage_print_warning(const char *why)
 
 bool partition_damage_warn(const char *data_dir)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
     bool has_status = copy_check_find_server(&q, data_dir) &&
                       api_client_request(&q, "/v1/status", BYTES_LIT(""), &e) == 0;
@@ -59,6 +57,5 @@ bool partition_damage_warn(const char *data_dir)
 
     if (is_damaged)
         partition_damage_print_warning(why);
-    api_client_close(&q);
     return is_damaged;
 }

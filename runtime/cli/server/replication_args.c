@@ -21,12 +21,11 @@ static int add_shards(struct settings *s, const char *text, struct err *e)
 static int apply_shards(const struct args *a, struct settings *s, struct err *e)
 {
     const char *text;
-    int rc = 0;
 
-    for (size_t i = 0; rc == 0 && (text = args_nth(a, "--shards", i)) != NULL; i++) {
-        rc = add_shards(s, text, e);
+    for (size_t i = 0; (text = args_nth(a, "--shards", i)) != NULL; i++) {
+        TRY(add_shards(s, text, e));
     }
-    return rc;
+    return 0;
 }
 
 static int apply_replication(const struct args *a, struct replication_options *o, struct err *e)
@@ -146,14 +145,8 @@ int replication_args_check_node(const struct args *a, struct serve_settings *s, 
 int replication_args_merge(const struct args *a, bool development, struct serve_settings *s,
                            struct err *e)
 {
-    int rc = apply_shards(a, &s->file, e);
-
-    if (rc == 0) {
-        rc = apply_replication(a, &s->file.replication, e);
-    }
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(apply_shards(a, &s->file, e));
+    TRY(apply_replication(a, &s->file.replication, e));
     s->config.holds_level = s->file.nodes.holds_level || args_has(a, "--hold-level");
     s->config.script.shards = s->file.shards;
     s->config.script.n_shards = s->file.n_shards;
@@ -165,13 +158,13 @@ int replication_args_merge(const struct args *a, bool development, struct serve_
         return check_unreplicated(a, e);
     }
     apply_start_empty(a, &s->config.replication, &s->arena);
-    rc = check_replicated(s, development, e);
-    if (rc == 0 && s->config.replication.session_timeout_ms != 0) {
+    TRY(check_replicated(s, development, e));
+    if (s->config.replication.session_timeout_ms != 0) {
         const char *ms =
             arena_printf(&s->arena, "%lld", (long long)s->config.replication.session_timeout_ms);
 
         kafka_access_add(&s->cluster.access, &s->arena,
                          (struct kafka_property){"session.timeout.ms", ms});
     }
-    return rc == 0 ? configure_peer_port(a, s, e) : rc;
+    return configure_peer_port(a, s, e);
 }

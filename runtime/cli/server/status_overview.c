@@ -196,7 +196,7 @@ static void append_entry(struct overview *o, const struct value *entry, const ch
     bool error = strcmp(overview_text(o, entry, "severity"), "error") == 0;
     const char *since = overview_text(o, entry, "since"), *time = strchr(since, 'T');
     bool today = strncmp(since, overview_text(o, &o->status, "now"), strcspn(since, "T")) == 0;
-    struct buf lines = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf lines = BUF_EMPTY;
 
     wrap_append(&lines, stdout, 1, "! %s", text);
     if (o->color) {
@@ -204,7 +204,6 @@ static void append_entry(struct overview *o, const struct value *entry, const ch
         buf_consume(&lines, 2);
     }
     buf_append_bytes(out, buf_bytes(&lines));
-    buf_deinit(&lines);
     const char *node = overview_text(o, entry, "node");
     const char *process = overview_text(o, entry, "process");
     const char *where = node[0] != 0 ? " on node " : process[0] != 0 ? " on " : "";
@@ -227,7 +226,7 @@ void overview_diagnostic(struct overview *o, const struct value *x, struct buf *
     const char *job = overview_text(o, x, "job"), *file = overview_text(o, x, "file");
     const char *line = overview_text(o, x, "line"), *code = overview_text(o, x, "code");
     int64_t count = json_get_int(x, "count", 1, &o->arena);
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     buf_printf(&text, "%s: ", job[0] != 0 ? job : "server");
     if (line[0] != 0)
@@ -237,7 +236,6 @@ void overview_diagnostic(struct overview *o, const struct value *x, struct buf *
         buf_printf(&text, " (%lld times)", (long long)count);
     buf_printf(&text, " [%s]", code);
     append_entry(o, x, buf_cstr(&text), arena_printf(&o->arena, "leat docs %s", code), out);
-    buf_deinit(&text);
 }
 
 static bool is_of_job(struct overview *o, const struct value *entry, const char *job)

@@ -6,6 +6,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/terminal.h"
 
 enum { ESCAPE = 0x1b, SEQUENCE_MS = 50 };
@@ -55,7 +56,7 @@ void screen_close(struct screen *s)
 // Overwrites each line in place, since clearing the screen first would flicker.
 void screen_draw(struct bytes lines, const char *footer)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     buf_append_str(&out, "\x1b[H");
     for (size_t i = 0; i < lines.n; i++) {
@@ -66,7 +67,6 @@ void screen_draw(struct bytes lines, const char *footer)
     buf_printf(&out, "\x1b[J\x1b[%d;2H%s", terminal_height(stdout), footer);
     fwrite(out.p, 1, out.n, stdout);
     fflush(stdout);
-    buf_deinit(&out);
 }
 
 static int read_signal(struct screen *s)

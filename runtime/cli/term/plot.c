@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/array.h"
 
@@ -138,7 +139,7 @@ static void put_colored(const struct drawing *d, size_t line, struct bytes text,
 
 static void put_label(const struct plot *p, const struct drawing *d, size_t line, struct buf *out)
 {
-    struct buf label = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf label = BUF_EMPTY;
 
     escape_append(&label, buf_bytes(&p->names[line]), ESCAPE_LINE);
     if (escape_width(buf_bytes(&label)) > NAME_WIDTH) {
@@ -148,7 +149,6 @@ static void put_label(const struct plot *p, const struct drawing *d, size_t line
     buf_printf(&label, fabs(d->lines[line].last) < 1e6 ? " %g" : " %.3g", d->lines[line].last);
     buf_append_byte(out, ' ');
     put_colored(d, line, buf_bytes(&label), out);
-    buf_deinit(&label);
 }
 
 static void put_row(const struct drawing *d, int row, struct buf *out)

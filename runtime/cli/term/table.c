@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/early_return.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
@@ -97,7 +98,7 @@ void table_print_free(struct table_print *t)
 
 static void measure(struct table_print *t)
 {
-    struct buf shown = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf shown = BUF_EMPTY;
 
     t->columns = arena_zalloc(&t->arena, t->n_columns * sizeof *t->columns);
     for (size_t i = t->n_cells; i-- > 0;) {
@@ -118,7 +119,6 @@ static void measure(struct table_print *t)
         if (i >= t->n_columns && !c->null)
             column->number = c->number;
     }
-    buf_deinit(&shown);
 }
 
 // Shrinks the widest columns until the table fits. Returns the number of columns that fit.
@@ -190,7 +190,7 @@ static void write_lines(struct table_print *t, struct buf *out)
 
 static void list_hidden_columns(struct table_print *t, size_t shown, struct buf *out)
 {
-    struct buf line = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf line = BUF_EMPTY;
 
     buf_printf(&line, " %zu more column%s not shown: ", t->n_columns - shown,
                t->n_columns - shown == 1 ? "" : "s");
@@ -198,7 +198,6 @@ static void list_hidden_columns(struct table_print *t, size_t shown, struct buf 
         buf_printf(&line, "%s%.*s", k > shown ? ", " : "", BYTES_FMT(t->cells[k].text));
     buf_append_bytes(out, cut(t, buf_bytes(&line), (size_t)t->style.width));
     buf_append_byte(out, '\n');
-    buf_deinit(&line);
 }
 
 static void write_aligned(struct table_print *t, struct buf *out)
@@ -358,14 +357,13 @@ static void write_table(struct table_print *t, struct buf *out)
         [TABLE_LINES] = {write_lines, true},
     };
     bool human_readable = formats[t->style.format].human_readable;
-    struct buf raw = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf raw = BUF_EMPTY;
 
     ASSERT(t->n_cells % t->n_columns == 0);
     if (human_readable)
         measure(t);
     formats[t->style.format].write(t, human_readable || t->style.width == 0 ? out : &raw);
     escape_append(out, buf_bytes(&raw), ESCAPE_LINES);
-    buf_deinit(&raw);
 }
 
 int table_print_append(struct table_print *t, const struct table_style *style, struct buf *out)

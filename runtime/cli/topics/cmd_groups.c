@@ -96,29 +96,25 @@ static int send_reset(struct api_client *q, struct buf *body, struct err *e)
 
 static int preview(struct api_client *q, struct err *e)
 {
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
     const char *text;
-    int rc = 0;
 
     json_put_open(&body, NULL, '{');
     json_put_bool(&body, "dry_run", true);
     json_put_text(&body, "to", args_get(q->args, "--to", NULL));
     if (args_has(q->args, "--topic")) {
         json_put_open(&body, "partitions", '[');
-        for (size_t i = 0; rc == 0 && (text = args_nth(q->args, "--topic", i)) != NULL; i++)
-            rc = put_topic(text, &body, e);
+        for (size_t i = 0; (text = args_nth(q->args, "--topic", i)) != NULL; i++)
+            TRY(put_topic(text, &body, e));
         json_put_close(&body, ']');
     }
-    if (rc == 0)
-        rc = send_reset(q, &body, e);
-    buf_deinit(&body);
-    return rc;
+    return send_reset(q, &body, e);
 }
 
 static int apply_reset(struct api_client *q, struct err *e)
 {
     struct value_array moves = api_client_array(q, &q->root, "partitions");
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
     char to[NUMBER_TEXT_SIZE];
 
     json_put_open(&body, NULL, '{');
@@ -129,10 +125,7 @@ static int apply_reset(struct api_client *q, struct err *e)
                      json_get_int(m, "partition", 0, &q->arena), to, &body);
     }
     json_put_close(&body, ']');
-    int rc = send_reset(q, &body, e);
-
-    buf_deinit(&body);
-    return rc;
+    return send_reset(q, &body, e);
 }
 
 static const char *effect_of(struct api_client *q)
@@ -154,16 +147,12 @@ static int reset(struct api_client *q, struct err *e)
                                           "again", "skipped",   NULL};
     const char *name = q->args->positional[1];
     bool dry = args_has(q->args, "--dry-run");
-    int rc = preview(q, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(preview(q, e));
     if (!dry && output_is_interactive())
-        rc = output_confirm(q->args, e, "makes %s %s", name, effect_of(q));
-    if (rc == 0 && !dry)
-        rc = apply_reset(q, e);
-    if (rc != 0)
-        return rc;
+        TRY(output_confirm(q->args, e, "makes %s %s", name, effect_of(q)));
+    if (!dry)
+        TRY(apply_reset(q, e));
     json_rows_print(q->args, q->root, json_get(&q->root, "partitions", &q->arena), columns);
     if (output_format(q->args) == TABLE_ALIGNED)
         terminal_printf(stdout, "%s %s %s%s\n", name, dry ? "would" : "will", effect_of(q),

@@ -48,7 +48,7 @@ static void json_txn(const struct listed_txn *t, struct buf *out)
 
 static void print_json(const struct listed_txn *all, size_t n, bool as_list)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     buf_append_str(&out, as_list ? "[" : "");
     for (size_t i = 0; i < n; i++) {
@@ -58,7 +58,6 @@ static void print_json(const struct listed_txn *all, size_t n, bool as_list)
     }
     buf_append_str(&out, as_list ? "]\n" : "\n");
     terminal_write(stdout, buf_bytes(&out));
-    buf_deinit(&out);
 }
 
 // --- tables ---
@@ -73,7 +72,7 @@ static void duration_cell(struct table_print *table, int64_t ms)
 
 static void blocked_partitions_cell(struct table_print *table, const struct listed_txn *t)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
     int n = 0;
 
     for (size_t i = 0; i < t->n_partitions; i++) {
@@ -85,7 +84,6 @@ static void blocked_partitions_cell(struct table_print *table, const struct list
     if (n > PARTITIONS_SHOWN)
         buf_printf(&text, " and %d more", n - PARTITIONS_SHOWN);
     table_print_cell(table, bytes_str(buf_cstr(&text)), false);
-    buf_deinit(&text);
 }
 
 static void print_txns(const struct args *a, const struct listed_txn *all, size_t n)
@@ -134,15 +132,15 @@ static int list(struct args *a, struct wire_client *c, struct err *e)
 {
     struct listed_txn *all = NULL;
     size_t n;
-    int rc = txn_list_all(c, args_has(a, "--all"), &all, &n, e);
 
-    if (rc == 0 && args_has(a, "--json"))
+    TRY(txn_list_all(c, args_has(a, "--all"), &all, &n, e));
+    if (args_has(a, "--json"))
         print_json(all, n, true);
-    else if (rc == 0 && n == 0 && output_format(a) == TABLE_ALIGNED)
+    else if (n == 0 && output_format(a) == TABLE_ALIGNED)
         puts(args_has(a, "--all") ? "no transactional ids" : "no open transactions");
-    else if (rc == 0)
+    else
         print_txns(a, all, n);
-    return rc;
+    return 0;
 }
 
 static int describe(struct args *a, struct wire_client *c, struct err *e)
@@ -185,21 +183,18 @@ static int abort_one(struct args *a, struct wire_client *c, struct err *e)
 {
     const char *id = a->positional[1];
     struct listed_txn t;
-    int rc = txn_list_one(c, bytes_str(id), &t, e);
 
-    if (rc == 0 && !bytes_eq_str(t.info.transaction_state, "Ongoing"))
+    TRY(txn_list_one(c, bytes_str(id), &t, e));
+    if (!bytes_eq_str(t.info.transaction_state, "Ongoing"))
         return err_set(e, LEAT_EINVAL, "%s has nothing to abort: its state is %.*s", id,
                        BYTES_FMT(t.info.transaction_state));
-    if (rc == 0)
-        rc = fence(c, &t, e);
-    if (rc == 0 && args_has(a, "--json"))
+    TRY(fence(c, &t, e));
+    if (args_has(a, "--json"))
         return describe(a, c, e);
-    if (rc == 0)
-        terminal_printf(
-            stdout,
-            "aborted the open transaction of %s; its producer gets an error at its next request\n",
-            id);
-    return rc;
+    terminal_printf(
+        stdout,
+        "aborted the open transaction of %s; its producer gets an error at its next request\n", id);
+    return 0;
 }
 
 // Returns the broker that leads every partition, as in a cluster of leat nodes, or NULL.
@@ -260,7 +255,7 @@ static int transactions_run(struct args *a)
     const struct action *v = a->verb != NULL ? a->verb->action : NULL;
     struct wire_client c = {.stream.fd = -1};
     struct kafka_access access;
-    struct arena arena = {0};
+    SCOPED(arena_deinit) struct arena arena = {0};
     struct err e = {0};
 
     if (v == NULL)
@@ -273,7 +268,6 @@ static int transactions_run(struct args *a)
     if (rc == 0)
         rc = v->run(a, &c, &e);
     wire_client_close(&c);
-    arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 

@@ -78,13 +78,11 @@ static int add_select(struct printer *p, struct bytes text, struct err *e)
 
     if (p->n_selects == SELECTS_MAX)
         return err_set(e, LEAT_EUSAGE, "more than %d --select", SELECTS_MAX);
-    int rc = compile(p, copy, &s->expr, e);
-    if (rc == 0) {
-        p->n_selects++;
-        if (!expr_is_path(s->expr, &s->name))
-            s->name = bytes_str(copy);
-    }
-    return rc;
+    TRY(compile(p, copy, &s->expr, e));
+    p->n_selects++;
+    if (!expr_is_path(s->expr, &s->name))
+        s->name = bytes_str(copy);
+    return 0;
 }
 
 // Adds a comma-separated list such as "id, round(x, 2)". Commas inside brackets or string literals
@@ -268,7 +266,7 @@ static void append_json(struct printer *p, const struct event *ev, struct bytes 
 static int print_line(struct printer *p, const struct expr_env *env, struct bytes value,
                       struct err *e)
 {
-    struct buf selected = BUF_EMPTY, out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf selected = BUF_EMPTY, out = BUF_EMPTY;
     int rc = 0;
 
     if (p->n_selects > 0) {
@@ -285,8 +283,6 @@ static int print_line(struct printer *p, const struct expr_env *env, struct byte
         terminal_write(stdout, value);
         fputc('\n', stdout);
     }
-    buf_deinit(&selected);
-    buf_deinit(&out);
     return rc;
 }
 
@@ -301,7 +297,7 @@ struct cell_value {
 static int eval_to_text(struct printer *p, const struct expr *x, const struct expr_env *env,
                         struct cell_value *out, struct err *e)
 {
-    struct buf json = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
     struct value v;
     int rc = eval_shown(p, x, env, &v, e);
 
@@ -312,7 +308,6 @@ static int eval_to_text(struct printer *p, const struct expr *x, const struct ex
         rc = value_write_json(&v, &json, e);
     out->text = arena_copy(env->arena, v.type == VALUE_TEXT ? v.s : buf_bytes(&json));
     out->is_number = v.type == VALUE_INT || v.type == VALUE_FLOAT;
-    buf_deinit(&json);
     return rc;
 }
 
@@ -328,7 +323,7 @@ static void add_cell(struct printer *p, struct bytes text, bool is_number)
 static void print_part(struct printer *p, bool may_page)
 {
     struct table_style style = output_style(p->args);
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
 
     style.continued = p->continued;
     style.is_data = true;
@@ -337,7 +332,6 @@ static void print_part(struct printer *p, bool may_page)
         output_page(p->args, buf_bytes(&text));
     else
         fwrite(text.p, 1, text.n, stdout);
-    buf_deinit(&text);
     p->continued = true;
 }
 
@@ -376,7 +370,7 @@ static void draw(struct printer *p)
                                 .color = output_color(p->args, stdout)};
     size_t n = p->by != NULL ? PLOT_BY_MAX : PLOT_MAX;
     size_t first = p->n_points > n ? p->n_points - n : 0;
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     struct plot plot = {.flat = true};
 
     if (p->n_points == p->n_drawn)
@@ -393,7 +387,6 @@ static void draw(struct printer *p)
         fputs(buf_cstr(&out), stdout);
     p->n_drawn = p->n_points;
     plot_deinit(&plot);
-    buf_deinit(&out);
 }
 
 static void refresh_plot(struct printer *p)

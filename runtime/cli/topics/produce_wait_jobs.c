@@ -38,18 +38,16 @@ static int read_counts(struct query_reader *r, struct counts *out, struct err *e
 {
     struct query_request q = {.sql = bytes_str(counts_sql)};
     struct query_answer result;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     if (plan_is_sharded(r->ops->plan(r)))
         q.merge = bytes_str(counts_merge);
-    int rc = r->ops->run(r, &q, &a, &result, e);
-    if (rc == 0)
-        *out = (struct counts){.late = result.cells[0].i,
-                               .parked = result.cells[1].i,
-                               .waiting = result.cells[2].i,
-                               .next = result.cells[3].i};
-    arena_deinit(&a);
-    return rc;
+    TRY(r->ops->run(r, &q, &a, &result, e));
+    *out = (struct counts){.late = result.cells[0].i,
+                           .parked = result.cells[1].i,
+                           .waiting = result.cells[2].i,
+                           .next = result.cells[3].i};
+    return 0;
 }
 
 // Opens a job's database, or those of all its shards. Returns NULL if the job has none yet.
@@ -89,13 +87,12 @@ static int wait_for_server(const struct produce_wait *w, struct err *e)
 {
     int64_t deadline = clock_mono_ms(clock_system()) + w->stall_ms;
     struct admin admin;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
     int rc;
 
     while ((rc = admin_read(w->data_dir, &a, &admin, NULL)) == LEAT_ENOTFOUND &&
            !atomic_load(w->stop) && clock_mono_ms(clock_system()) < deadline)
         (void)poll(NULL, 0, POLL_MS);
-    arena_deinit(&a);
     return rc != LEAT_ENOTFOUND
                ? 0
                : err_set(
@@ -107,11 +104,10 @@ static int wait_for_server(const struct produce_wait *w, struct err *e)
 int produce_wait_begin(struct produce_wait *w, struct err *e)
 {
     int rc = wait_for_server(w, e);
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     for (const char **job = job_names(w->data_dir, &a); rc == 0 && *job != NULL; job++)
         add(w, *job);
-    arena_deinit(&a);
     return rc;
 }
 
@@ -137,7 +133,7 @@ static bool topic_was_recreated(const struct produce_wait *w, const char *job,
     const uint8_t *colon = memrchr(position.p, ':', position.n);
     struct same_topic t = {.name = bytes_of(position.p, colon ? (size_t)(colon - position.p) : 0)};
     const char *path;
-    struct arena a = {0};
+    SCOPED(arena_deinit) struct arena a = {0};
 
     const char *topic = (const char *)arena_copy(&a, t.name).p;
     struct shard_range all = shard_range_all(w->data_dir, job);
@@ -145,14 +141,13 @@ static bool topic_was_recreated(const struct produce_wait *w, const char *job,
         shard_range_path(&all, 0, JOB_RUNS, &a, &path, NULL) == 0 &&
         jobfile_inputs(path, compare_topic, &t, NULL) != 0)
         t.recreated = false;
-    arena_deinit(&a);
     return t.recreated;
 }
 
 // Reports a stalled job, with the reason from /status if the server responds.
 static int timeout_error(const struct produce_wait *w, const char *job, bool read, struct err *e)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     const char *why = "";
     int rc = api_client_open_data(&q, w->data_dir, NULL);
 
@@ -169,7 +164,6 @@ static int timeout_error(const struct produce_wait *w, const char *job, bool rea
     err_set(e, LEAT_ETIMEDOUT, "all records were sent, but job %s has %s: %s", job,
             read ? "not published all of their outputs" : "not read them all",
             why[0] != 0 ? why : "`leat status` shows what it is doing");
-    api_client_close(&q);
     return LEAT_ETIMEDOUT;
 }
 
@@ -252,8 +246,8 @@ static int wait_for_owner(const struct produce_wait *w, const char *job, int sha
                           struct bytes position, struct err *e)
 {
     int64_t moved = clock_mono_ms(clock_system());
-    struct buf step = BUF_EMPTY;
-    struct api_client q;
+    SCOPED(buf_deinit) struct buf step = BUF_EMPTY;
+    SCOPED(api_client_close) struct api_client q = {0};
     uint64_t seen = 0;
     int rc = api_client_open_data(&q, w->data_dir, e);
 
@@ -272,8 +266,6 @@ static int wait_for_owner(const struct produce_wait *w, const char *job, int sha
             rc = timeout_error(w, job, false, e);
         (void)poll(NULL, 0, RETRY_MS);
     }
-    api_client_close(&q);
-    buf_deinit(&step);
     return rc;
 }
 
