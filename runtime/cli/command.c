@@ -242,7 +242,8 @@ static int parse_verb(struct args *a)
         const char *name = a->values[i].option->name;
 
         if (is_for_other_verbs(a, name) && !lists_option(a->command->lenient, name))
-            return usage_error(a, "%s does not take %s", a->verb == NULL ? a->positional[0] : v->name, name);
+            return usage_error(a, "%s does not take %s",
+                               a->verb == NULL ? a->positional[0] : v->name, name);
     }
     return EXIT_OK;
 }

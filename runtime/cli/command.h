@@ -35,7 +35,7 @@ struct verb {
     // `surplus`, the first unexpected argument is quoted.
     const char *missing, *surplus;
     const char *options; // its options that some other verbs do not take: "--type --force"
-    const struct http_route *route; // the route whose fields are options too (route_verb.h), or NULL
+    const struct http_route *route; // its route, whose fields are options (route_verb.h), or NULL
 };
 
 // Initializes verb.action with a `struct action`, which each command's file defines for itself.

@@ -113,7 +113,7 @@ void route_verb_print_rows(struct api_client *q, const char *field, const char *
         puts(if_empty);
 }
 
-void route_verb_print(struct api_client *q)
+static void print_as_declared(struct api_client *q)
 {
     const struct route_verb *v = q->args->acts_as->action;
 
@@ -143,7 +143,7 @@ int route_verb_run(struct api_client *q, struct err *e)
     if (strcmp(call.route->verb, "POST") == 0)
         call.body = route_verb_body(q, call.route);
     TRY(api_client_call(q, call, e));
-    route_verb_print(q);
+    print_as_declared(q);
     return 0;
 }
 

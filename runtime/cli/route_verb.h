@@ -34,8 +34,6 @@ int route_verb_command(struct args *a);
 int route_verb_dispatch(struct api_client *q);
 // Confirms, calls the verb's route, and prints the response.
 int route_verb_run(struct api_client *q, struct err *e) LEAT_CHECKED;
-// Prints the last response as the verb declares, or with --json as it is.
-void route_verb_print(struct api_client *q);
 // Prints the array `field` of the response as a table, or `if_empty` for a person. With --json,
 // prints the response.
 void route_verb_print_rows(struct api_client *q, const char *field, const char *const *columns,

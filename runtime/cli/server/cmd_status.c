@@ -175,7 +175,8 @@ static int acknowledge(const struct args *a, const char *code, struct err *e)
         json_put_text(&body, "job", job);
     json_put_close(&body, '}');
     if (rc == 0)
-        rc = api_client_call(&q, (struct api_call){&route_diagnostics_acknowledge, .body = buf_bytes(&body)}, e);
+        rc = api_client_call(
+            &q, (struct api_call){&route_diagnostics_acknowledge, .body = buf_bytes(&body)}, e);
     int64_t n = rc == 0 ? json_get_int(&q.root, "acknowledged", 0, &q.arena) : 0;
     if (rc == 0 && n == 0)
         rc = err_set(e, LEAT_ENOTFOUND,

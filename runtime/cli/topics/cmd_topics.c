@@ -462,11 +462,13 @@ struct action {
 };
 
 #define FOR_SETTINGS "--partitions --retention --compact --config"
-#define FOR_READERS "--http --token-file --ca-file" // for the verbs that name a topic's readers
+// The options with which a verb finds a topic's readers.
+#define FOR_READERS "--http --token-file --ca-file"
 
 // A verb that requires no operand here may be the name of a topic: see `show`.
 static const struct verb verbs[] = {
-    {"describe", VERB_ACTION(list, false), 0, SIZE_MAX, .options = "--timeout --format " FOR_READERS},
+    {"describe", VERB_ACTION(list, false), 0, SIZE_MAX,
+     .options = "--timeout --format " FOR_READERS},
     {"create", VERB_ACTION(create, true), 1, SIZE_MAX, "needs the name of a topic",
      .options = "--timeout " FOR_SETTINGS},
     {"readers", VERB_ACTION(NULL, false), 0, SIZE_MAX, .options = "--format " FOR_READERS},

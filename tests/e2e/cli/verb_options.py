@@ -23,9 +23,6 @@ VALUES = {"--format": "csv", "--http": CLOSED, "--brokers": f"{CLOSED} --timeout
           "--registry": f"http://{CLOSED}", "--file": "missing/file", "--dir": "job.lua/dir"}
 INVALID = "%/%"
 
-# The options that count only together with others.
-BESIDE = {"--ca-file": f"--http https://{CLOSED}"}
-
 # The options whose effect shows only on a terminal, or in a state that this test does not create.
 EVERYWHERE = {"--help", "--color", "--no-pager"}
 READERS = "--http --token-file --ca-file"
@@ -161,7 +158,7 @@ class Options(unittest.TestCase):
                 self.assertEqual(outcome(called, verb), usual, f"{called} is not repeatable")
                 skipped = EVERYWHERE.union(UNSEEN.get(called, "").split())
                 for option in options.keys() - skipped:
-                    beside = BESIDE.get(option, "")
+                    beside = f"--http https://{server.http}" if option == "--ca-file" else ""
                     without = outcome(called, verb, beside) if beside else usual
                     if outcome(called, verb, f"{beside} {options[option]}") == without:
                         ignored.append(f"{called} {option}")
