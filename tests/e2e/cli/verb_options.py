@@ -111,6 +111,7 @@ def setUpModule() -> None:
     server.args.insert(0, server.file("job.lua", JOB))
     server.file("s.avsc", SCHEMA)
     server.start()
+    Path(server.file("token", server.token)).chmod(0o600)
     server.produce("in", {})
     with server.connect() as c:
         until("the offset is committed", lambda: c.offset_commit("g", "in", 0, 0) == 0)
@@ -150,6 +151,7 @@ class Options(unittest.TestCase):
 
     def test_no_option_is_ignored_silently(self) -> None:
         ignored = []
+        https = f"--http https://{server.http} --token-file token"  # or the admin token is used
         for command, verbs in VERBS.items():
             options = options_of(command)
             for name, verb in verbs.items():
@@ -158,7 +160,7 @@ class Options(unittest.TestCase):
                 self.assertEqual(outcome(called, verb), usual, f"{called} is not repeatable")
                 skipped = EVERYWHERE.union(UNSEEN.get(called, "").split())
                 for option in options.keys() - skipped:
-                    beside = f"--http https://{server.http}" if option == "--ca-file" else ""
+                    beside = https if option == "--ca-file" else ""
                     without = outcome(called, verb, beside) if beside else usual
                     if outcome(called, verb, f"{beside} {options[option]}") == without:
                         ignored.append(f"{called} {option}")
