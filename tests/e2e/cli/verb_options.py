@@ -151,9 +151,11 @@ class Options(unittest.TestCase):
 
     def test_no_option_is_ignored_silently(self) -> None:
         ignored = []
-        https = f"--http https://{server.http} --token-file token"  # or the admin token is used
         for command, verbs in VERBS.items():
             options = options_of(command)
+            # --ca-file needs TLS, which a command does not use with the admin token.
+            https = (f"--registry https://127.0.0.1:{server.registry_port}" if command == "schema"
+                     else f"--http https://{server.http} --token-file token")
             for name, verb in verbs.items():
                 called = f"{command} {name}".strip()
                 usual = outcome(called, verb)
