@@ -6,6 +6,7 @@
 #define LEAT_API_ROUTE_HELPERS_H
 
 #include "runtime/server/server.h"
+#include "runtime/base/early_return.h"
 #include "runtime/http/route_call.h"
 #include "runtime/record/json_put.h"
 

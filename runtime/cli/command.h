@@ -9,6 +9,7 @@
 #define LEAT_CLI_COMMAND_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/early_return.h"
 #include "runtime/base/err.h"
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, EXIT_DECIDE = 4 };

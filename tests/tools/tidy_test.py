@@ -101,6 +101,16 @@ def catalogue(row='"a-code", WARNING, 0, EACH', use='"a-code"', entry="It is so.
 
 
 CASES = {
+    "early return": ({"runtime/api/a.c": "int f(void)\n{\n    TRY(g());\n}\n"}, None),
+    "early return in a lower layer": ({LOG: "int f(void)\n{\n    TRY(g());\n}\n"}, "uses TRY"),
+    "early return and a mutex": (
+        {"runtime/api/a.c": "int f(void)\n{\n    pthread_mutex_lock(m);\n    TRY(g());\n}\n"},
+        "f uses TRY and pthread_mutex_lock"),
+    "cleanup and goto": (
+        {"runtime/api/a.c": "int f(void)\n{\n    goto x;\n    SCOPED(g) int y = 0;\n}\n"},
+        "f uses SCOPED and goto"),
+    "cleanup without initializer": (
+        {"runtime/api/a.c": "int f(void)\n{\n    SCOPED(g) int y;\n}\n"}, "has no initializer"),
     "a code that is used, explained and provoked": (catalogue(), None),
     "a code that is never reported": (catalogue(use=""), "a-code is never reported"),
     "a code without a row":
