@@ -39,8 +39,8 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
     int rc = backlog_read(server_settings(api_server(c))->data_dir, j->db, &c->arena, &b, e);
 
     for (; b != NULL; b = b->next)
-        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j),
-                     http_bool(c, "stored") ? NULL : &status, &l->out);
+        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j), &status, http_bool(c, "stored"),
+                     &l->out);
     outbox_intake_json(j, &status, &c->arena, &l->in);
     if (job_reason_needs_accept(status.reason)) {
         json_put_open(&l->unsure, NULL, '{');
@@ -126,7 +126,8 @@ const struct http_route route_outbox = {
                "the queues of sinks (`sinks`).",
     .shards = HTTP_SHARDS_EACH,
     .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL},
-               {"stored", HTTP_BOOL, "list `out` without the job's status, as `leat outbox` does",
+               {"stored", HTTP_BOOL,
+                "list `out` without the job's message in `why`, as `leat outbox` does",
                 HTTP_OPTIONAL},
                PARTIAL_PARAM},
     .handle = list,

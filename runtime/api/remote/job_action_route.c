@@ -2,7 +2,6 @@
 //
 // The route by which `leat outbox` and `leat inputs resume` run override_run beside a job database
 // that is on another machine. Unlike POST /v1/outbox/decisions, it follows the commands' rules.
-#include "projections/deploy/view_outputs.h"
 #include "runtime/api/dlq/dlq_actions.h"
 #include "runtime/api/remote/mirror_actions.h"
 #include "runtime/api/shard_fanout.h"
@@ -14,8 +13,6 @@ struct action {
     struct override_request request;
     struct http_call *call;
     struct hosted_job *job;
-    int built;        // the version being built that has got the action, or 0
-    bool is_declined; // the action was only for a stopped version, and there is none
     int64_t deadline_ms;
 };
 
@@ -24,12 +21,9 @@ static int submit(struct override_request *r, const struct override_result *resu
 {
     struct action *x = container_of(r, struct action, request);
     size_t n = result->n;
-    int rc = dlq_submit_actions(x->call, x->job, decisions, &n, &x->built, e);
+    int rc = dlq_submit_actions(x->call, x->job, decisions, &n, &r->built, e);
 
-    x->is_declined = n == 0;
-    if (x->built != 0) { // the outcome is stored there
-        r->db = override_version_path(r, hosted_job_instance(x->job), x->built, &x->call->arena);
-    }
+    r->is_declined = n == 0;
     if (http_bool(x->call, "wait")) {
         x->deadline_ms = clock_mono_ms(clock_system()) + MIN_POSITION_WAIT_MS;
     }
@@ -86,29 +80,6 @@ static int read_request(struct http_call *c, struct override_request *r, struct 
         return err_set(e, LEAT_EUSAGE, "from must be an offset or \"latest\"");
     }
     return 0;
-}
-
-static void put_result(const struct action *x, const struct override_result *result)
-{
-    const struct override_request *r = &x->request;
-    struct buf *out = &x->call->answer.body;
-
-    json_put_open(out, NULL, '{');
-    json_put_int(out, "records", result->records);
-    json_put_open(out, "results", '[');
-    for (size_t i = 0; i < result->n; i++) {
-        json_put_open(out, NULL, '{');
-        json_put_text(out, "name", result->topics[i]);
-        json_put_text(out, "outcome", result->outcomes[i]);
-        json_put_close(out, '}');
-    }
-    json_put_close(out, ']');
-    json_put_count(out, "version", x->built != 0 ? x->built : -1);
-    json_put_bool(out, "declined", x->is_declined);
-    json_put_text(out, "warning",
-                  ruling_is_about_all(r->kind) ? view_outputs_warning_at(r->db, &x->call->arena)
-                                               : NULL);
-    buf_append_str(out, "}\n");
 }
 
 static int backfill_on_worker(struct job *j, void *request, struct err *e)
@@ -178,10 +149,8 @@ static void on_action(struct http_call *c)
         mirror_actions_respond(c, x.job, x.request.who);
     } else if (cancels || strcmp(http_text(c, "do"), "backfill") == 0) {
         run_backfill(&x, cancels);
-    } else if (read_request(c, &x.request, &e) == 0 &&
-               override_run(&x.request, &c->arena, &result, &e) == 0) {
-        put_result(&x, &result);
-    } else {
+    } else if (read_request(c, &x.request, &e) != 0 ||
+               override_respond(&x.request, &c->arena, &result, &c->answer.body, &e) != 0) {
         api_answer_command_error(c, &e);
     }
     hosted_job_release(x.job);

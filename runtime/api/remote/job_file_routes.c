@@ -52,11 +52,7 @@ static void inputs(struct http_call *c)
     if (j == NULL) {
         return;
     }
-    json_put_open(out, NULL, '{');
-    json_put_open(out, "items", '[');
-    if (input_offsets_json(j->db, hosted_job_name(j), parked_shard_of_job(j), out, &e) == 0) {
-        buf_append_str(out, "]}\n");
-    } else {
+    if (input_offsets_json(j->db, hosted_job_name(j), parked_shard_of_job(j), out, &e) != 0) {
         http_answer_failed(&c->answer, &e);
     }
     hosted_job_release(j);

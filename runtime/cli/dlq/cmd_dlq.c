@@ -7,7 +7,8 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/dlq/dlq_via_server.h"
+#include "runtime/cli/dlq/dlq.h"
+#include "runtime/plan/editions/editions.h"
 
 // --- list, show, export ---
 
@@ -26,7 +27,7 @@ static int list(struct dlq *d, struct err *e)
         if (!d->all.rows[i].chosen)
             continue;
         buf_append_str(&out, n++ > 0 ? ",\n " : "");
-        dlq_row_json(d, &d->all.rows[i], &out);
+        dlq_row_json(d, &d->all.rows[i], true, &out);
     }
     buf_append_str(&out, "]\n");
     terminal_write(stdout, buf_bytes(&out));
@@ -45,7 +46,7 @@ static void write_json_line(struct dlq *d, const struct parked_record *r, FILE *
 {
     struct buf out = BUF_EMPTY;
 
-    dlq_row_json(d, r, &out);
+    dlq_row_json(d, r, false, &out);
     buf_append_byte(&out, '\n');
     terminal_write(f, buf_bytes(&out));
     buf_deinit(&out);
@@ -140,7 +141,7 @@ static int dlq_run(struct args *a)
     const struct action *v = a->verb != NULL ? a->verb->action : NULL;
     size_t n_extra = a->n_positional - 2, ids;
     struct err e = {0};
-    struct dlq d;
+    SCOPED(dlq_free) struct dlq d = {0};
 
     if (v == NULL)
         return unknown_verb(a, "one of list, show, causes, retry, edit, undo, skip, export");
@@ -152,15 +153,10 @@ static int dlq_run(struct args *a)
     if (v->run == dlq_edit && n_extra == 0 && !args_has(a, "--find"))
         return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
                            a->positional[1]);
-    int rc = dlq_init(&d, a, 2 + ids, &e);
-    if (rc == 0 && dlq_is_for_server(&d))
-        rc = dlq_via_server(&d, &e);
-    else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
-        rc = v->run(&d, &e);
-    int code =
-        rc == 0 && d.has_failed_again && dlq_reports_failed_retry(&d) ? EXIT_DECIDE : EXIT_OK;
-    dlq_free(&d);
-    return rc == 0 ? code : command_failed(a, &e);
+    if (dlq_load(&d, a, 2 + ids, &e) != 0 || v->run(&d, &e) != 0)
+        return command_failed(a, &e);
+    return d.has_failed_again && edition_has(d.all.edition, RULE_RETRY_EXIT_CODE) ? EXIT_DECIDE
+                                                                                  : EXIT_OK;
 }
 
 const struct command command_dlq = {

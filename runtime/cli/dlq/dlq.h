@@ -5,36 +5,26 @@
 #ifndef LEAT_CLI_JOB_DLQ_H
 #define LEAT_CLI_JOB_DLQ_H
 
-#include "runtime/cli/shard_range.h"
+#include "runtime/cli/job/job_client.h"
 #include "runtime/jobs/dlq/bulk_retry_edit_skip.h"
 
 struct dlq {
     struct args *args;
     struct arena arena;
-    const char *data, *job, *path; // data directory, job name, path of the job database
-    struct shard_range shards;     // the shards that the command covers
-    struct read_guard guard;       // checked before anything that was read is shown or acted on
+    const char *job;
+    struct job_client client;
     struct parked_set all;
-    struct parked_remote remote; // in use if all.remote points to it
-    size_t ids_end;              // positional arguments [2, ids_end) are ids
-    bool by_server;              // a running server applies the changes, rather than this process
-    int built;         // the server applied them to this version, which is being built; or 0
-    bool only_stopped; // the server is to apply them only to a version that has stopped at an input
-    bool is_declined;  // the server has found no such version, and has applied nothing
+    size_t ids_end;        // positional arguments [2, ids_end) are ids
     bool has_failed_again; // a retried record has failed or is overtaken
     int64_t now;
 };
 
 // --- dlq_select_records.c ---
 
-// Reads the job's name and shards from the command line. Call dlq_free even after a failure.
-int dlq_init(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_CHECKED;
 // Loads the dead-letter queue of the job (positional argument 1), and selects records by id
 // (arguments 2 to ids_end, and --id) or by the filter options. By default it selects all failed
-// records, but not those that wait behind them.
-int dlq_load(struct dlq *d, struct err *e) LEAT_CHECKED;
-// Tests whether the job's edition makes a failed retry an exit code.
-bool dlq_reports_failed_retry(struct dlq *d);
+// records, but not those that wait behind them. Call dlq_free even after a failure.
+int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_CHECKED;
 // Returns the shard of an id that is given as a plain number, or PARKED_NO_SHARD.
 int dlq_default_shard(const struct dlq *d);
 void dlq_free(struct dlq *d);
@@ -53,21 +43,8 @@ void dlq_print_causes(struct dlq *d);
 void dlq_print_one(struct dlq *d, const struct parked_record *r);
 // Appends the record's position and its key, if it has one: "rides/0@7, key e".
 void dlq_append_position_and_key(struct dlq *d, const struct parked_row *r, struct buf *out);
-void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out);
-
-// --- dlq_decide.c ---
-
-// Submits retries, edits or skips of dead-letter records to the running server, or writes them to
-// the job database if no server is running. Sets d->by_server accordingly. A decision whose id has
-// no shard is for d->path, which is of shard d->shards.first.
-int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n,
-               struct err *e) LEAT_CHECKED;
-// Returns LEAT_ECONNECT if the job's server does not respond.
-int dlq_ping_server(const struct dlq *d, struct err *e) LEAT_CHECKED;
-// Waits until what has been read from a replicated job's files is confirmed, since a takeover could
-// discard it and reuse its ids. Returns at once if no server is running, or if a server has sent
-// the records.
-int dlq_await_confirmation(const struct dlq *d, struct err *e) LEAT_CHECKED;
+// Writes a record as JSON. With `in_list`, it has every field of an item of GET /v1/parked.
+void dlq_row_json(struct dlq *d, const struct parked_record *r, bool in_list, struct buf *out);
 
 // --- dlq_bulk_action.c ---
 

@@ -11,6 +11,7 @@
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/plural.h"
+#include "runtime/jobs/dlq/decisions.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/json_put.h"
 
@@ -79,8 +80,8 @@ static void append_json(const struct action *x, struct buf *out)
     }
     if (x->count.left_out > 0)
         json_put_int(out, "left_out", x->count.left_out);
-    json_put_text(out, "by", x->dlq->by_server ? "server" : "file");
-    if (x->dlq->by_server && (x->bulk.retry || x->kind == DLQ_SKIP)) {
+    json_put_text(out, "by", x->dlq->client.by_server ? "server" : "file");
+    if (x->dlq->client.by_server && (x->bulk.retry || x->kind == DLQ_SKIP)) {
         json_put_open(out, "outcomes", '[');
         for (size_t i = 0; i < l->n; i++)
             if (l->rows[i].outcome != DLQ_LEFT)
@@ -112,8 +113,8 @@ static long long append_undone(const struct action *x, struct buf *out)
         buf_printf(out, "%lld skipped %s parked again", parked,
                    plural_of(parked, "record is", "records are"));
     if (parked > 0 && x->bulk.retry)
-        buf_append_str(out, x->dlq->by_server ? " and retried by the running job\n"
-                                              : " and will be retried when the job runs\n");
+        buf_append_str(out, x->dlq->client.by_server ? " and retried by the running job\n"
+                                                     : " and will be retried when the job runs\n");
     else if (parked > 0)
         buf_printf(out, "; use leat dlq retry %s %s to retry\n", l->job,
                    parked == 1 ? parked_id_format(id).text : "--all");
@@ -152,8 +153,8 @@ static void append_edited(const struct action *x, struct buf *out)
         buf_printf(out, "%lld records %s", n,
                    undo ? "have their original values again" : "are edited");
     if (x->bulk.retry)
-        buf_append_str(out, x->dlq->by_server ? " and retried by the running job\n"
-                                              : " and will be retried when the job runs\n");
+        buf_append_str(out, x->dlq->client.by_server ? " and retried by the running job\n"
+                                                     : " and will be retried when the job runs\n");
     else
         buf_printf(out, "; use leat dlq retry %s %s to retry\n", x->dlq->job,
                    n == 1 ? parked_id_format(r->row.id).text : "--all");
@@ -174,13 +175,13 @@ static void append_skipped(const struct action *x, struct buf *out)
         buf_append_byte(out, ')');
     }
     buf_printf(out, "; records blocked by %s continue%s\n", n == 1 ? "it" : "them",
-               x->dlq->by_server ? "" : " when the job runs again");
+               x->dlq->client.by_server ? "" : " when the job runs again");
 }
 
 static void append_headline(const struct action *x, struct buf *out)
 {
     long long n = x->bulk.counters.done;
-    bool by_server = x->dlq->by_server;
+    bool by_server = x->dlq->client.by_server;
 
     if (n == 0 && x->kind == DLQ_UNDO && args_has(x->dlq->args, "--skipped"))
         buf_append_str(out, "no skip that can be undone is selected\n");
@@ -249,7 +250,7 @@ static void append_text(const struct action *x, struct buf *out)
     const struct bulk_counters *t = &x->bulk.counters;
 
     append_headline(x, out);
-    if (!x->dlq->by_server)
+    if (!x->dlq->client.by_server)
         return;
     if (x->bulk.retry && t->done > SHOWN_EACH)
         append_totals(x->dlq->job, t->outcomes, out);
@@ -268,17 +269,32 @@ static void append_text(const struct action *x, struct buf *out)
 
 // --- execution ---
 
-static int decide(struct bulk *s, const struct decision *decisions, size_t n, struct err *e)
+// Submits the decisions in batches, each of which is for one shard.
+static int decide(struct bulk *s, const struct decision *all, size_t n, struct err *e)
 {
     struct dlq *d = container_of(s, struct action, bulk)->dlq;
-    int rc = dlq_decide(d, decisions, n, e);
+    SCOPED(arena_deinit) struct arena arena = {0};
+    struct decision *own = arena_alloc(&arena, (n + 1) * sizeof *own);
 
-    return rc < 0 ? rc : !d->by_server;
+    for (size_t at = 0; at < n;) {
+        int shard = parked_id_shard(all[at].id);
+        struct job_decisions batch = {d->all.path, d->client.shards.first, .list = &own[at]};
+
+        if (shard != PARKED_NO_SHARD)
+            batch = (struct job_decisions){d->all.shard_paths[shard], shard, .list = &own[at]};
+        for (; at < n && batch.n < DECISIONS_MAX && parked_id_shard(all[at].id) == shard; at++) {
+            own[at] = all[at];
+            own[at].id = parked_id_number(all[at].id);
+            batch.n++;
+        }
+        TRY(job_client_decide(&d->client, &batch, e));
+    }
+    return !d->client.by_server;
 }
 
 static int check(struct bulk *s, struct err *e)
 {
-    return dlq_ping_server(container_of(s, struct action, bulk)->dlq, e);
+    return job_client_ping(&container_of(s, struct action, bulk)->dlq->client, e);
 }
 
 static bool should_continue(struct bulk *s)
@@ -302,7 +318,7 @@ static int set_rate(struct action *x, struct err *e)
         return err_set(
             e, LEAT_EUSAGE,
             "--rate needs a filter or --all; records given by id are processed together");
-    p->strict = x->dlq->by_server = true;
+    p->strict = x->dlq->client.by_server = true;
     p->timeout_ms = BULK_TIMEOUT_MS;
     x->bulk.check = check;
     rc = check(&x->bulk, e);
@@ -311,7 +327,7 @@ static int set_rate(struct action *x, struct err *e)
 
 static int perform(struct action *x, struct buf *out, struct err *e)
 {
-    const struct dlq *d = x->dlq;
+    struct dlq *d = x->dlq;
     int rc = set_rate(x, e);
 
     if (rc == 0 && x->kind == DLQ_SKIP && !dlq_by_id(d) && x->count.records > 1 &&
@@ -326,8 +342,8 @@ static int perform(struct action *x, struct buf *out, struct err *e)
     x->dlq->has_failed_again =
         x->bulk.counters.outcomes[DLQ_FAILED] + x->bulk.counters.outcomes[DLQ_OVERTAKEN] > 0;
     if (rc != 0 && x->bulk.counters.done == 0)
-        return read_guard_check(&d->guard, rc, e);
-    if (dlq_await_confirmation(d, e) != 0)
+        return job_client_confirm_parked(&d->client, rc, e);
+    if (job_client_confirm_parked(&d->client, 0, e) != 0)
         return err_wrap(e, e->code, "the outcomes are not known, and the command can be repeated");
     if (args_has(d->args, "--json"))
         append_json(x, out);

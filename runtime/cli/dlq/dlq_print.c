@@ -434,7 +434,34 @@ static void put_state(const struct parked_row *row, struct buf *out)
         put_bytes(out, row->state == PARKED_SKIPPED ? "reason" : "sender", row->reason);
 }
 
-void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
+// Writes the fields of an item of GET /v1/parked that the record's JSON lacks so far.
+static void put_list_fields(const struct parked_record *r, struct buf *out)
+{
+    const struct parked_row *row = &r->row;
+
+    json_put_int(out, "line", cause_line(row));
+    json_put_text(out, "cause", cause_of(row).text);
+    json_put_bool(out, "edited", !bytes_is_null(row->edited));
+    if (r->head != NULL)
+        parked_id_put(out, "waits_for", r->head->row.id);
+    else
+        json_put_null(out, "waits_for");
+    if (r->n_blocked + r->n_queued == 0)
+        json_put_int(out, "behind", 0);
+    if (bytes_is_null(r->type))
+        json_put_null(out, "type");
+    if (row->class == 0) {
+        json_put_null(out, "class");
+        json_put_bytes(out, "message", row->message);
+        json_put_bytes(out, "where", row->where);
+    }
+    if (row->state != PARKED_RETRY)
+        json_put_null(out, "next_at");
+    if (row->state != PARKED_SKIPPED || row->reason.n == 0)
+        json_put_null(out, "reason");
+}
+
+void dlq_row_json(struct dlq *d, const struct parked_record *r, bool in_list, struct buf *out)
 {
     const struct parked_row *row = &r->row;
 
@@ -464,5 +491,7 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
         put_value(out, "amended", row->edited, &d->arena);
     if (r->request.n > 0)
         json_put_raw(out, "request", r->request);
+    if (in_list)
+        put_list_fields(r, out);
     json_put_close(out, '}');
 }

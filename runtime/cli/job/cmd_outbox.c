@@ -1,21 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat outbox: shows the output records that jobs have not published yet, by topic and with their
-// age. Reads the job databases directly, or through a server if they are on another machine.
+// age. Its verbs unblock those records, and act on sinks.
 #include <stdio.h>
 #include <unistd.h>
 
-#include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
-#include "runtime/cli/command.h"
-#include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/cli/dlq/dlq.h"
 #include "runtime/cli/job/mirror_commands.h"
 #include "runtime/cli/job/outbox_backfill.h"
-#include "runtime/cli/job/outbox_sinks.h"
+#include "runtime/cli/job/outbox_state.h"
 #include "runtime/cli/job/override_command.h"
 #include "runtime/engine/delivery.h"
 
@@ -26,13 +23,12 @@ struct outbox {
     struct buf json;
     struct buf matching; // a line for each job that looks for published records
     int n;
-    bool external; // the topics are on an external cluster
+    bool external; // some pending records are for an external cluster
     bool deleted;  // some pending records are for a deleted topic
 };
 
 // Adds an object of backlog_json, unless --topic excludes it.
-static void add_row(struct outbox *o, const struct shard_range *one, const struct value *row,
-                    bool external)
+static void add_row(struct outbox *o, const char *instance, const struct value *row)
 {
     static const char *const numbers[] = {"partition", "rows", "bytes"};
     struct arena *a = &o->arena;
@@ -41,7 +37,6 @@ static void add_row(struct outbox *o, const struct shard_range *one, const struc
     if (strcmp(args_get(o->args, "--topic", topic), topic) != 0)
         return;
     o->n++;
-    o->external = external;
     o->deleted = o->deleted || why[0] != 0;
     if (o->table == NULL) {
         buf_printf(&o->json, "%.*s\n", BYTES_FMT(json_rows_cell_text(*row, a)));
@@ -49,37 +44,12 @@ static void add_row(struct outbox *o, const struct shard_range *one, const struc
     }
     const char *since = arena_printf(a, "%s%s", json_get_text(row, "since", "", a),
                                      json_get_flag(row, "or_before", a) ? " or before" : "");
-    table_print_cell(o->table, bytes_str(shard_range_instance(one, one->first, a)), false);
+    table_print_cell(o->table, bytes_str(instance), false);
     table_print_cell(o->table, bytes_str(topic), false);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         table_print_number(o->table, json_get_int(row, numbers[i], 0, a));
     table_print_cell(o->table, bytes_str(since), false);
     table_print_cell(o->table, bytes_str(why), false);
-}
-
-static int ask_server(struct outbox *o, const struct shard_range *one, struct err *e)
-{
-    struct api_client q;
-    int rc = shard_range_connect(one, &q, e);
-    bool is_remote = one->remote != NULL; // else the owner may have 0.2.0, which lacks `stored`
-    const char *route = is_remote ? "/v1/outbox?stored=true&job=" : "/v1/outbox?job=";
-    const char *path = api_client_path(&q, route, bytes_str(one->job),
-                                       arena_printf(&q.arena, "&shard=%d", one->first));
-
-    if (rc == 0)
-        rc = api_client_request(&q, path, BYTES_NULL, e);
-    struct value_array rows = api_client_array(&q, &q.root, "out");
-    for (size_t i = 0; i < rows.n; i++)
-        add_row(o, one, &rows.items[i], !is_remote || json_get_flag(&q.root, "external", &q.arena));
-    rows = api_client_array(&q, &q.root, "unsure");
-    for (size_t i = 0; i < rows.n; i++)
-        if (strcmp(json_get_text(&rows.items[i], "reason", "", &q.arena),
-                   job_reason_name(JOB_REASON_REPEATS_LEFT)) == 0)
-            wrap_append(&o->matching, stdout, 0, "%s: %s.",
-                        shard_range_instance(one, one->first, &q.arena),
-                        json_get_text(&rows.items[i], "why", "", &q.arena));
-    api_client_close(&q);
-    return rc;
 }
 
 // Adds a sink that has a backlog or does not run.
@@ -107,95 +77,85 @@ static void add_sink(struct outbox *o, const char *instance, const struct value 
     table_print_cell(o->table, bytes_str(why), false);
 }
 
-static int read_topics(struct outbox *o, const struct shard_range *r, int shard, struct err *e)
-{
-    const char *path;
-    struct shard_range one = shard_range_only(r, shard);
-    struct backlog *b = NULL;
-    char matching[ERR_TEXT_MAX];
-
-    if (shard_range_is_forwarded(&one))
-        return ask_server(o, &one, e);
-    struct read_guard guard = shard_range_guard(&one);
-    int rc = shard_range_path(r, shard, JOB_RUNS, &o->arena, &path, e);
-
-    if (rc == 0)
-        rc = backlog_read(r->data_dir, path, &o->arena, &b, e);
-    if (rc == 0 && backlog_matching(path, r->job, matching))
-        wrap_append(&o->matching, stdout, 0, "%s %s.", shard_range_instance(r, shard, &o->arena),
-                    matching);
-    rc = read_guard_check(&guard, rc, e);
-    read_guard_deinit(&guard);
-    for (; rc == 0 && b != NULL; b = b->next) {
-        struct buf json = BUF_EMPTY;
-        struct value row;
-
-        backlog_json(b, r->job, r->count > 1 ? shard : -1, NULL, &json);
-        rc = value_decode(FORMAT_JSON, arena_move(&o->arena, &json), &o->arena, &row, e);
-        if (rc == 0)
-            add_row(o, &one, &row, b->external);
-    }
-    return rc;
-}
-
 static int read_shard(struct outbox *o, const struct shard_range *r, int shard, struct err *e)
 {
-    struct value_array sinks = {0};
-    int rc = read_topics(o, r, shard, e);
+    SCOPED(job_client_close) struct job_client c = {.shards = *r};
+    const char *instance = shard_range_instance(r, shard, &o->arena);
+    struct api_client *q = &c.response;
+    int n_before = o->n;
 
-    if (rc == 0 && !args_has(o->args, "--topic"))
-        rc = outbox_sinks_read(r, shard, &o->arena, &sinks, e);
-    for (size_t i = 0; i < sinks.n; i++)
-        add_sink(o, shard_range_instance(r, shard, &o->arena), &sinks.items[i]);
-    return rc;
+    TRY(outbox_state_read(&c, shard, e));
+    struct value_array rows = api_client_array(q, &q->root, "out");
+    for (size_t i = 0; i < rows.n; i++)
+        add_row(o, instance, &rows.items[i]);
+    o->external |= o->n > n_before && json_get_flag(&q->root, "external", &q->arena);
+    rows = api_client_array(q, &q->root, "sinks");
+    for (size_t i = 0; i < rows.n && !args_has(o->args, "--topic"); i++)
+        add_sink(o, instance, &rows.items[i]);
+    if (json_get_flag(&q->root, "matching", &q->arena))
+        wrap_append(&o->matching, stdout, 0, "%s %s.", instance,
+                    api_client_text(q, &q->root, "matching"));
+    rows = api_client_array(q, &q->root, "unsure");
+    for (size_t i = 0; i < rows.n; i++)
+        if (strcmp(api_client_text(q, &rows.items[i], "reason"),
+                   job_reason_name(JOB_REASON_REPEATS_LEFT)) == 0)
+            wrap_append(&o->matching, stdout, 0, "%s: %s.", instance,
+                        api_client_text(q, &rows.items[i], "why"));
+    return 0;
 }
 
-static int read_job(struct outbox *o, const char *job, struct err *e)
+// Reads the jobs that the arguments name.
+static int read_named_jobs(struct outbox *o, struct err *e)
 {
     struct shard_range r;
-    int rc = shard_range_locate(o->args, job, &r, e);
 
-    for (int i = r.first; i < r.end && rc == 0; i++)
-        rc = read_shard(o, &r, i, e);
-    return rc;
-}
-
-// Reads every job of the data directory, ignoring subdirectories without a job database.
-static int read_all_jobs(struct outbox *o, const char *data_dir, struct err *e)
-{
-    int rc = 0;
-
-    if (access(arena_printf(&o->arena, PATH_JOBS "/", data_dir), R_OK) != 0)
-        return err_set(e, LEAT_ENOTFOUND, "no job has run in %s (is --data correct?)", data_dir);
-    for (const char **job = job_names(data_dir, &o->arena); rc == 0 && *job != NULL; job++) {
-        struct shard_range r = shard_range_all(data_dir, *job);
-
-        for (int i = 0; i < r.count && rc == 0; i++) {
-            rc = read_shard(o, &r, i, e);
-            if (rc == LEAT_ENOTFOUND && r.count > 1)
-                terminal_printf(stderr, "not listed: %s\n", e->text);
-            if (rc == LEAT_ENOTFOUND)
-                rc = 0;
-        }
+    for (size_t k = 0; k < o->args->n_positional; k++) {
+        TRY(shard_range_locate(o->args, o->args->positional[k], &r, e));
+        for (int i = r.first; i < r.end; i++)
+            TRY(read_shard(o, &r, i, e));
     }
-    return rc;
+    return 0;
 }
 
-static int read_remote_jobs(struct outbox *o, struct err *e)
+// Reads the shards of a job that have a database. A plain subdirectory without one is no job.
+static int read_listed_job(struct outbox *o, struct shard_range r, struct err *e)
 {
+    for (int i = 0; i < r.count; i++) {
+        int rc = read_shard(o, &r, i, e);
+
+        if (rc != LEAT_ENOTFOUND)
+            TRY(rc);
+        else if (r.count > 1 || r.remote != NULL)
+            terminal_printf(stderr, "not listed: %s\n", e->text);
+    }
+    return 0;
+}
+
+static int read_all_jobs(struct outbox *o, struct err *e)
+{
+    const char *data_dir = endpoint_data(o->args);
     struct shard_range *jobs;
     size_t n;
-    int rc = shard_range_list_remote(o->args, &o->arena, &jobs, &n, e);
 
-    for (const struct shard_range *r = jobs; r < jobs + n; r++)
-        for (int i = 0; i < r->count && rc == 0; i++) {
-            rc = read_shard(o, r, i, e);
-            if (rc == LEAT_ENOTFOUND) {
-                terminal_printf(stderr, "not listed: %s\n", e->text);
-                rc = 0;
-            }
-        }
-    return rc;
+    if (args_has(o->args, "--http")) {
+        TRY(shard_range_list_remote(o->args, &o->arena, &jobs, &n, e));
+        for (size_t i = 0; i < n; i++)
+            TRY(read_listed_job(o, jobs[i], e));
+        return 0;
+    }
+    if (access(arena_printf(&o->arena, PATH_JOBS "/", data_dir), R_OK) != 0)
+        return err_set(e, LEAT_ENOTFOUND, "no job has run in %s (is --data correct?)", data_dir);
+    for (const char **job = job_names(data_dir, &o->arena); *job != NULL; job++)
+        TRY(read_listed_job(o, shard_range_all(data_dir, *job), e));
+    return 0;
+}
+
+static void outbox_deinit(struct outbox *o)
+{
+    table_print_free(o->table);
+    buf_deinit(&o->json);
+    buf_deinit(&o->matching);
+    arena_deinit(&o->arena);
 }
 
 static void print(struct outbox *o)
@@ -220,28 +180,17 @@ static void print(struct outbox *o)
         terminal_write(stdout, buf_bytes(&o->matching));
 }
 
-static int list(struct args *a)
+static int list(const struct args *a, struct err *e)
 {
     static const char *const columns[] = {"job",   "topic", "partition", "rows",
                                           "bytes", "since", "why"};
-    const char *data_dir = endpoint_data(a);
-    struct outbox o = {.args = a};
-    struct err e = {0};
-    int rc = 0;
+    SCOPED(outbox_deinit) struct outbox o = {.args = a};
 
     if (!args_has(a, "--json"))
         o.table = table_print_new(columns, ARRAY_LEN(columns));
-    for (size_t i = 0; i < a->n_positional && rc == 0; i++)
-        rc = read_job(&o, a->positional[i], &e);
-    if (a->n_positional == 0)
-        rc = args_has(a, "--http") ? read_remote_jobs(&o, &e) : read_all_jobs(&o, data_dir, &e);
-    if (rc == 0)
-        print(&o);
-    table_print_free(o.table);
-    buf_deinit(&o.json);
-    buf_deinit(&o.matching);
-    arena_deinit(&o.arena);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    TRY(a->n_positional > 0 ? read_named_jobs(&o, e) : read_all_jobs(&o, e));
+    print(&o);
+    return 0;
 }
 
 static void print_in(struct api_client *q)
@@ -276,47 +225,86 @@ static void print_in(struct api_client *q)
 static int list_in(const struct args *a, struct err *e)
 {
     const char *path = "/v1/outbox";
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
 
-    if (a->n_positional > 1 || args_has(a, "--topic"))
-        return err_set(e, LEAT_EUSAGE, "--in takes at most one job, and no topic");
-    int rc = api_client_open(&q, a, e);
-
-    if (rc == 0 && a->n_positional == 1)
+    if (a->n_positional > 1)
+        return err_set(e, LEAT_EUSAGE, "--in takes at most one job");
+    TRY(api_client_open(&q, a, e));
+    if (a->n_positional == 1)
         path = api_client_path(&q, "/v1/outbox?job=", bytes_str(a->positional[0]), "");
-    if (rc == 0)
-        rc = api_client_request(&q, path, BYTES_NULL, e);
-    if (rc == 0 && !json_get_flag(&q.root, "in", &q.arena))
-        rc = err_set(e, LEAT_EPROTO, "the server's response has no list of outboxes");
-    if (rc == 0)
-        print_in(&q);
-    api_client_close(&q);
-    return rc;
+    TRY(api_client_request(&q, path, BYTES_NULL, e));
+    if (!json_get_flag(&q.root, "in", &q.arena))
+        return err_set(e, LEAT_EPROTO, "the server's response has no list of outboxes");
+    print_in(&q);
+    return 0;
 }
 
-// Tests for a verb that 0.2.0 took for a job's name. It still is one in a plain list of jobs.
-static bool has_new_verb(const struct args *a, const char *verb)
+static int act(const struct args *a, struct err *e)
 {
-    struct outbox o = {.args = a};
-    int rc = 0;
+    enum ruling_kind kind = RULING_SEND;
 
-    if (a->n_positional < 2 || strcmp(a->positional[0], verb) != 0)
-        return false;
-    if (args_has(a, "--reason") || args_has(a, "--yes") || args_has(a, "--dry-run"))
-        return true;
-    for (size_t i = 0; i < a->n_positional && rc == 0; i++)
-        rc = read_job(&o, a->positional[i], &(struct err){0});
-    buf_deinit(&o.json);
-    buf_deinit(&o.matching);
-    arena_deinit(&o.arena);
-    return rc != 0;
+    (void)override_parse_output_kind(a->positional[0], &kind);
+    return override_command_run(a, kind, RULING_FROM_HERE, e);
+}
+
+// --- the verbs ---
+
+// A verb is also a valid name of a job, so the parser's `struct verb` does not fit.
+struct outbox_verb {
+    const char *name;
+    int (*run)(const struct args *a, struct err *e);
+    const char *takes;   // its options, besides those of outbox_options_of_all
+    const char *ignores; // options that a release accepted without an effect; others are refused
+    bool is_new;         // release 0.2.0 took it for a job's name
+};
+
+#define ACTING "--shard --dry-run --reason"
+#define PRINTING "--format --no-pager"
+
+static const char outbox_options_of_all[] = "--data --http --token-file --ca-file --json --color";
+static const struct outbox_verb outbox_verbs[] = {
+    {"the list", list, "--shard --topic " PRINTING, .ignores = "--dry-run --reason --yes"},
+    {"--in", list_in, "--in " PRINTING, .ignores = "--dry-run --reason --yes"},
+    {"send", act, ACTING " --topic", .ignores = "--yes " PRINTING},
+    {"drop", act, ACTING " --topic --yes", .ignores = PRINTING},
+    {"match", act, ACTING, .ignores = "--yes " PRINTING},
+    {"accept", act, ACTING, .ignores = "--yes " PRINTING},
+    {"pause", act, ACTING, .ignores = "--yes " PRINTING},
+    {"resume", act, ACTING, .ignores = "--yes " PRINTING},
+    {"backfill", outbox_backfill_run, ACTING " --table --wait --cancel --yes", PRINTING, true},
+    {"repair", mirror_commands_repair, "--dry-run --reason --yes", "--shard " PRINTING, true},
+};
+
+// Tests whether the arguments are a plain list of existing jobs.
+static bool are_jobs(const struct args *a)
+{
+    SCOPED(outbox_deinit) struct outbox o = {.args = a};
+
+    return !args_has(a, "--reason") && !args_has(a, "--yes") && !args_has(a, "--dry-run") &&
+           read_named_jobs(&o, &(struct err){0}) == 0;
+}
+
+static const struct outbox_verb *find_outbox_verb(const struct args *a)
+{
+    const struct outbox_verb *lists = &outbox_verbs[args_has(a, "--in")];
+
+    for (size_t i = 2; i < ARRAY_LEN(outbox_verbs) && a->n_positional > 1; i++)
+        if (strcmp(outbox_verbs[i].name, a->positional[0]) == 0)
+            return outbox_verbs[i].is_new && are_jobs(a) ? lists : &outbox_verbs[i];
+    return lists;
+}
+
+static bool lists_option(const char *options, const char *name)
+{
+    for (const char *at = options; (at = strstr(at, name)) != NULL; at++)
+        if (at[strlen(name)] == ' ' || at[strlen(name)] == 0)
+            return true;
+    return false;
 }
 
 static int outbox_run(struct args *a)
 {
     static const char *const once[] = {"--topic", NULL};
-    enum ruling_kind kind;
-    bool is_action = a->n_positional > 1 && override_parse_output_kind(a->positional[0], &kind);
     struct err e = {0};
 
     if (dlq_given_twice(a, once) != NULL)
@@ -324,17 +312,20 @@ static int outbox_run(struct args *a)
             a, "--topic is given twice; for send and drop, list several topics after the job");
     if (args_has(a, "--shard") && (a->n_positional == 0 || args_has(a, "--in")))
         return usage_error(a, "--shard needs a job, and cannot be combined with --in");
-    if (has_new_verb(a, "backfill"))
-        return outbox_backfill_run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
-    if (args_has(a, "--table") || args_has(a, "--cancel") || args_has(a, "--wait"))
-        return usage_error(a, "--table, --cancel and --wait are for `leat outbox backfill`");
-    if (has_new_verb(a, "repair"))
-        return mirror_commands_repair(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
-    if (!is_action && !args_has(a, "--in"))
-        return list(a);
-    int rc =
-        args_has(a, "--in") ? list_in(a, &e) : override_command_run(a, kind, RULING_FROM_HERE, &e);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    const struct outbox_verb *v = find_outbox_verb(a);
+
+    for (size_t i = 0; i < a->n_values; i++) {
+        const char *name = a->values[i].option->name;
+
+        if (lists_option(v->ignores, name))
+            terminal_warning(CODE("setting-without-effect"), "%s ignores %s", v->name, name);
+        else if (!lists_option(v->takes, name) && !lists_option(outbox_options_of_all, name))
+            return usage_error(a, "%s does not take %s", v->name, name);
+        else if (lists_option("--token-file --ca-file", name) && !args_has(a, "--http") &&
+                 !args_has(a, "--in"))
+            terminal_warning(CODE("setting-without-effect"), "%s is ignored without --http", name);
+    }
+    return v->run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
 const struct command command_outbox = {

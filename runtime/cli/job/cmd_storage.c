@@ -1,38 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat storage: shows a job's disk usage, from its files or through its server.
-#include "runtime/cli/api_client.h"
+#include "runtime/cli/job/job_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
-#include "runtime/cli/shard_range.h"
 #include "runtime/jobs/actions/job_storage.h"
 #include "runtime/record/json_put.h"
 
-static int read_shard(const struct shard_range *all, int shard, struct arena *a, struct buf *json,
-                      struct err *e)
+static int measure(const struct job_target *t, void *arg, struct buf *out, struct err *e)
 {
-    struct shard_range r = shard_range_only(all, shard);
-    int rc;
-
-    if (shard_range_is_forwarded(&r)) {
-        struct api_client q;
-
-        rc = shard_range_connect(&r, &q, e);
-        if (rc == 0)
-            rc = api_client_send(&q, "GET", shard_range_route(&r, shard, &q, "storage"),
-                                 BYTES_LIT(""), json, e);
-        api_client_close(&q);
-        return rc;
-    }
-    struct read_guard guard = shard_range_guard(&r);
-    const char *instance = shard_range_instance(&r, shard, a), *path;
-
-    rc = shard_range_path(&r, shard, JOB_RUNS, a, &path, e); // refuses a standby's directory
-    if (rc == 0)
-        rc = job_storage_report(r.data_dir, instance, json, e);
-    rc = read_guard_check(&guard, rc, e);
-    read_guard_deinit(&guard);
-    return rc;
+    (void)arg;
+    return job_storage_report(t->data_dir, t->instance, out, e);
 }
 
 static void add_rows(struct value report, int shard, struct arena *a, struct buf *rows)
@@ -57,30 +35,22 @@ static void add_rows(struct value report, int shard, struct arena *a, struct buf
 static int storage_run(struct args *a)
 {
     static const char *const columns[] = {"shard", "kind", "name", "bytes", NULL};
-    struct buf rows = BUF_EMPTY, json = BUF_EMPTY;
-    struct shard_range r = {0};
-    struct arena arena = {0};
+    SCOPED(buf_deinit) struct buf rows = BUF_EMPTY;
+    SCOPED(job_client_close) struct job_client c = {0};
+    struct job_request r = {"/v1/jobs/:job/storage", .action = measure};
     struct err e = {0};
-    int rc = shard_range_locate(a, a->positional[0], &r, &e);
 
+    if (job_client_open(&c, a, a->positional[0], &e) != 0)
+        return command_failed(a, &e);
     buf_append_byte(&rows, '[');
-    for (int shard = r.first; rc == 0 && shard < r.end; shard++) {
-        struct value report;
-
-        buf_clear(&json);
-        rc = read_shard(&r, shard, &arena, &json, &e);
-        if (rc == 0)
-            rc = value_decode(FORMAT_JSON, buf_bytes(&json), &arena, &report, &e);
-        if (rc == 0)
-            add_rows(report, shard, &arena, &rows);
+    for (r.shard = c.shards.first; r.shard < c.shards.end; r.shard++) {
+        if (job_client_send(&c, &r, &e) != 0)
+            return command_failed(a, &e);
+        add_rows(c.response.root, r.shard, &c.response.arena, &rows);
     }
     buf_append_str(&rows, "]\n");
-    if (rc == 0)
-        json_rows_print_text(a, buf_bytes(&rows), r.count > 1 ? columns : columns + 1);
-    buf_deinit(&rows);
-    buf_deinit(&json);
-    arena_deinit(&arena);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    json_rows_print_text(a, buf_bytes(&rows), c.shards.count > 1 ? columns : columns + 1);
+    return EXIT_OK;
 }
 
 const struct command command_storage = {

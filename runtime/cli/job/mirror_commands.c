@@ -183,7 +183,7 @@ int mirror_commands_repair(const struct args *a, struct err *e)
     struct shard_range job;
     struct api_client q;
 
-    if (a->n_positional != 3 || args_has(a, "--topic") || args_has(a, "--in"))
+    if (a->n_positional != 3)
         return err_set(e, LEAT_EUSAGE, "repair takes a job and one sink");
     int rc = shard_range_locate(a, a->positional[1], &job, e);
     if (rc != 0)

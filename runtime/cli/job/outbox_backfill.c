@@ -6,8 +6,7 @@
 
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/plural.h"
-#include "runtime/cli/api_client.h"
-#include "runtime/cli/job/outbox_sinks.h"
+#include "runtime/cli/job/outbox_state.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/term/terminal.h"
@@ -17,7 +16,7 @@ enum { POLL_MS = 100, POLLS_PER_LINE = 20, UNKNOWN_POLLS_MAX = 300 };
 
 struct backfill_command {
     const struct args *args;
-    struct shard_range shards;
+    struct job_client *client;
     const char *sink;
     bool cancels, is_json;
     int64_t rows; // the sum of the previews
@@ -52,7 +51,7 @@ static void print_outcome(const struct backfill_command *c, const char *job, str
 
     if (!c->cancels)
         terminal_printf(stdout, "%s: started; `leat outbox %s` shows the progress\n", job,
-                        c->shards.job);
+                        c->client->shards.job);
     else if (strcmp(api_client_text(q, &status, "state"), "canceled") == 0)
         terminal_printf(stdout, "%s: canceled; what is already queued is still sent\n", job);
     else
@@ -61,10 +60,10 @@ static void print_outcome(const struct backfill_command *c, const char *job, str
 
 static int post(struct backfill_command *c, int shard, bool dry_run, struct err *e)
 {
-    struct buf body = BUF_EMPTY;
-    struct api_client q;
-    int rc = shard_range_connect(&c->shards, &q, e);
-    const char *job = shard_range_instance(&c->shards, shard, &q.arena);
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
+    SCOPED(arena_deinit) struct arena arena = {0};
+    struct api_client *q = &c->client->response;
+    const char *job = shard_range_instance(&c->client->shards, shard, &arena);
 
     json_put_open(&body, NULL, '{');
     json_put_text(&body, "do", c->cancels ? "cancel-backfill" : "backfill");
@@ -75,29 +74,26 @@ static int post(struct backfill_command *c, int shard, bool dry_run, struct err 
     if (args_has(c->args, "--table"))
         json_put_text(&body, "table", args_get(c->args, "--table", ""));
     json_put_text(&body, "reason", args_get(c->args, "--reason", "none was given"));
-    json_put_text(&body, "who", user_name(&q.arena));
+    json_put_text(&body, "who", user_name(&arena));
     json_put_bool(&body, "dry_run", dry_run);
     json_put_close(&body, '}');
-    if (rc == 0)
-        rc = api_client_request_command(&q, shard_range_route(&c->shards, shard, &q, "actions"),
-                                        buf_bytes(&body), e);
-    if (rc == 0 && dry_run)
-        c->rows += json_get_int(&q.root, "records", 0, &q.arena);
-    if (rc == 0 && !c->is_json)
-        (dry_run ? print_preview : print_outcome)(c, job, &q);
-    else if (rc == 0 && dry_run == args_has(c->args, "--dry-run"))
-        terminal_write(stdout, q.json);
-    api_client_close(&q);
-    buf_deinit(&body);
-    return rc;
+    TRY(job_client_send(
+        c->client, &(struct job_request){JOB_ACTIONS_ROUTE, shard, .body = buf_bytes(&body)}, e));
+    if (dry_run)
+        c->rows += json_get_int(&q->root, "records", 0, &q->arena);
+    if (!c->is_json)
+        (dry_run ? print_preview : print_outcome)(c, job, q);
+    else if (dry_run == args_has(c->args, "--dry-run"))
+        terminal_write(stdout, q->json);
+    return 0;
 }
 
 static int post_to_all(struct backfill_command *c, bool dry_run, struct err *e)
 {
-    for (int i = c->shards.first; i < c->shards.end; i++) {
+    for (int i = c->client->shards.first; i < c->client->shards.end; i++) {
         int rc = post(c, i, dry_run, e);
 
-        if (rc != 0 && !dry_run && i > c->shards.first)
+        if (rc != 0 && !dry_run && i > c->client->shards.first)
             return err_wrap(e, rc, "repeat this with --shard for shard %d and the later ones", i);
         if (rc != 0)
             return rc;
@@ -107,20 +103,14 @@ static int post_to_all(struct backfill_command *c, bool dry_run, struct err *e)
 
 // Returns 1 while the shard's backfill runs, 0 when it is done, or an error. LEAT_EAGAIN means that
 // its state is not known, as during a switchover or a failover.
-static int report(const struct backfill_command *c, int shard, bool prints, struct arena *a,
-                  struct err *e)
+static int report(const struct backfill_command *c, int shard, bool prints, struct err *e)
 {
-    const char *job = shard_range_instance(&c->shards, shard, a);
-    struct value_array sinks;
-    struct value sink = VALUE_OF_MISSING;
-    int rc = outbox_sinks_read(&c->shards, shard, a, &sinks, e);
-
-    if (rc != 0)
+    if (outbox_state_read(c->client, shard, e) != 0)
         return err_wrap(e, LEAT_EAGAIN,
                         "the backfill may continue, but its progress cannot be read");
-    for (size_t i = 0; i < sinks.n; i++)
-        if (bytes_eq_str(json_get_bytes(&sinks.items[i], "sink", a), c->sink))
-            sink = sinks.items[i];
+    struct arena *a = &c->client->response.arena;
+    const char *job = shard_range_instance(&c->client->shards, shard, a);
+    struct value sink = outbox_state_sink(c->client, c->sink);
     struct value status = json_get(&sink, "backfill", a);
     if (value_is_nil(&status))
         return err_set(e, LEAT_EAGAIN, "%s no longer reports the backfill: see `leat status`", job);
@@ -149,42 +139,37 @@ static int report(const struct backfill_command *c, int shard, bool prints, stru
 
 static int follow(const struct backfill_command *c, int shard, struct err *e)
 {
-    struct arena a = {0};
-    int rc;
-
     for (int n = 1, unknown = 0;; n++) {
-        rc = report(c, shard, n % POLLS_PER_LINE == 0, &a, e);
+        int rc = report(c, shard, n % POLLS_PER_LINE == 0, e);
+
         unknown = rc == LEAT_EAGAIN ? unknown + 1 : 0;
         if (rc != 1 && (unknown == 0 || unknown == UNKNOWN_POLLS_MAX))
-            break;
-        arena_reset(&a);
+            return rc;
         (void)poll(NULL, 0, POLL_MS);
     }
-    arena_deinit(&a);
-    return rc;
 }
 
 int outbox_backfill_run(const struct args *a, struct err *e)
 {
-    struct backfill_command c = {
-        .args = a, .cancels = args_has(a, "--cancel"), .is_json = args_has(a, "--json")};
+    SCOPED(job_client_close) struct job_client client = {0};
+    struct backfill_command c = {.args = a,
+                                 .client = &client,
+                                 .cancels = args_has(a, "--cancel"),
+                                 .is_json = args_has(a, "--json")};
 
-    if (a->n_positional != 3 || args_has(a, "--topic") || args_has(a, "--in"))
+    if (a->n_positional != 3)
         return err_set(e, LEAT_EUSAGE, "backfill takes one job and one of its sinks");
     if (c.cancels && (args_has(a, "--dry-run") || args_has(a, "--table") || args_has(a, "--wait")))
         return err_set(e, LEAT_EUSAGE, "--cancel takes none of --dry-run, --table and --wait");
     c.sink = a->positional[2];
-    int rc = shard_range_locate(a, a->positional[1], &c.shards, e);
-
-    if (rc == 0)
-        rc = post_to_all(&c, !c.cancels, e);
-    if (rc != 0 || c.cancels || args_has(a, "--dry-run"))
-        return rc;
-    rc = output_confirm(a, e, "sends %lld row%s to sink %s, unless the job filters them out",
-                        COUNTED(c.rows), c.sink);
-    if (rc == 0)
-        rc = post_to_all(&c, false, e);
-    for (int i = c.shards.first; i < c.shards.end && rc == 0 && args_has(a, "--wait"); i++)
-        rc = follow(&c, i, e);
-    return rc;
+    TRY(job_client_open(&client, a, a->positional[1], e));
+    TRY(post_to_all(&c, !c.cancels, e));
+    if (c.cancels || args_has(a, "--dry-run"))
+        return 0;
+    TRY(output_confirm(a, e, "sends %lld row%s to sink %s, unless the job filters them out",
+                       COUNTED(c.rows), c.sink));
+    TRY(post_to_all(&c, false, e));
+    for (int i = client.shards.first; i < client.shards.end && args_has(a, "--wait"); i++)
+        TRY(follow(&c, i, e));
+    return 0;
 }

@@ -3,12 +3,13 @@
 
 #include <poll.h>
 
+#include "projections/deploy/view_outputs.h"
 #include "projections/sinks/sink_queues.h"
 #include "runtime/base/suggest.h"
 #include "runtime/datadir/datadir.h"
-#include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/engine/delivery.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_put.h"
 
 enum { OUTCOME_POLL_MS = 20 };
@@ -45,12 +46,6 @@ bool override_aim_at_sinks(enum ruling_kind *kind)
     else if (*kind == RULING_ACCEPT)
         *kind = RULING_SINK_ACCEPT;
     return override_is_for_sinks(*kind);
-}
-
-const char *override_version_path(const struct override_request *r, const char *instance,
-                                  int version, struct arena *a)
-{
-    return arena_printf(a, PATH_JOB_FILE, r->data_dir, instance, version, "db");
 }
 
 // --- selecting ---
@@ -240,6 +235,9 @@ static int apply(struct override_request *r, struct arena *a, struct override_re
                                                     .from = r->from}};
     int rc = r->submit(r, out, decisions, e);
 
+    if (r->built != 0) // the outcome is stored there
+        r->db = arena_printf(a, PATH_JOB_FILE, r->data_dir,
+                             shard_instance_name(r->job, r->shard, a), r->built, "db");
     for (size_t i = 0; i < out->n && rc == 0; i++)
         out->outcomes[i] = r->kind == RULING_RESUME ? input_outcome(r, out->topics[i], a)
                                                     : output_outcome(r, out->topics[i], a);
@@ -252,8 +250,6 @@ int override_run(struct override_request *r, struct arena *a, struct override_re
     int rc = validate(r, e);
 
     *out = (struct override_result){0};
-    if (rc == 0 && r->db == NULL)
-        rc = job_path(r->data_dir, r->job, JOB_RUNS, a, &r->db, e);
     if (rc == 0 && override_is_for_sinks(r->kind))
         rc = select_sinks(r, a, out, e);
     else if (rc == 0 && r->kind != RULING_RESUME)
@@ -261,6 +257,31 @@ int override_run(struct override_request *r, struct arena *a, struct override_re
     for (size_t i = 0; i < r->n_topics && r->kind == RULING_RESUME; i++)
         (void)select_topic(out, r->topics[i]);
     return rc != 0 || r->dry_run || out->n == 0 ? rc : apply(r, a, out, e);
+}
+
+int override_respond(struct override_request *r, struct arena *a, struct override_result *result,
+                     struct buf *out, struct err *e)
+{
+    int rc = override_run(r, a, result, e);
+
+    if (rc != 0)
+        return rc;
+    json_put_open(out, NULL, '{');
+    json_put_int(out, "records", result->records);
+    json_put_open(out, "results", '[');
+    for (size_t i = 0; i < result->n; i++) {
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "name", result->topics[i]);
+        json_put_text(out, "outcome", result->outcomes[i]);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+    json_put_count(out, "version", r->built != 0 ? r->built : -1);
+    json_put_bool(out, "declined", r->is_declined);
+    json_put_text(out, "warning",
+                  ruling_is_about_all(r->kind) ? view_outputs_warning_at(r->db, a) : NULL);
+    buf_append_str(out, "}\n");
+    return 0;
 }
 
 void override_json(const struct override_request *r, const struct override_result *result,

@@ -20,7 +20,7 @@ struct override_result {
 
 struct override_request {
     const char *data_dir, *job;
-    const char *db;          // path of the job database; NULL: use the version that is running
+    const char *db;          // path of the job database
     struct plan_shard shard; // the shard that `db` belongs to; zero without shards
     enum ruling_kind kind;
     // The topics or sinks. If there are none, `send` and `drop` apply to all blocked topics, and
@@ -35,23 +35,25 @@ struct override_request {
     // `accept` and `match` always apply, and `send` or `drop` fails with LEAT_ENOTFOUND unless
     // backlog_is_stuck is true for the topic.
     const struct job_status *status;
-    // Stores one action per topic of `result` in the job database. r->db is never NULL here.
+    // Stores one action per topic of `result` in the job database.
     int (*submit)(struct override_request *r, const struct override_result *result,
                   const struct decision *decisions, struct err *e);
     // Returns whether to keep waiting for the job to carry out a `leat outbox` action.
     bool (*keeps_waiting)(struct override_request *r);
+    // What `submit` may set:
+    int built;        // the version being built that has got the actions, or 0
+    bool is_declined; // the actions were only for a stopped version, and there is none
 };
 
 // Validates and submits the request, and waits for its outcomes, which are allocated in the arena.
 int override_run(struct override_request *r, struct arena *a, struct override_result *out,
                  struct err *e) LEAT_CHECKED;
-// Writes the result as one line of JSON. `waiting` is the message for a topic without an outcome.
+// Calls override_run, and writes the response of POST /v1/jobs/JOB/actions.
+int override_respond(struct override_request *r, struct arena *a, struct override_result *result,
+                     struct buf *out, struct err *e) LEAT_CHECKED;
+// Writes the response of POST /v1/outbox/decisions. `waiting` is the message for a topic without an outcome.
 void override_json(const struct override_request *r, const struct override_result *result,
                    const char *waiting, struct buf *out);
-
-// Returns the path of the database of a version of the job or shard `instance`.
-const char *override_version_path(const struct override_request *r, const char *instance,
-                                  int version, struct arena *a);
 
 // Returns LEAT_EUSAGE for an action that a job with this many shards does not support.
 int override_check_shards(enum ruling_kind kind, const char *job, int n_shards,

@@ -29,5 +29,10 @@ static int put_input(void *arg, const struct jobfile_input *in)
 
 int input_offsets_json(const char *path, const char *job, int shard, struct buf *out, struct err *e)
 {
-    return jobfile_inputs(path, put_input, &(struct listing){job, shard, out}, e);
+    json_put_open(out, NULL, '{');
+    json_put_open(out, "items", '[');
+    int rc = jobfile_inputs(path, put_input, &(struct listing){job, shard, out}, e);
+
+    buf_append_str(out, "]}\n");
+    return rc;
 }

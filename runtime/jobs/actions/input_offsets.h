@@ -7,7 +7,7 @@
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
 
-// Appends an element to a JSON array for each input partition in the job database at `path`.
+// Writes a JSON object whose `items` are the input partitions in the job database at `path`.
 // `shard` is negative for a job without shards.
 int input_offsets_json(const char *path, const char *job, int shard, struct buf *out,
                        struct err *e) LEAT_CHECKED;

@@ -80,9 +80,9 @@ bool backlog_is_stuck(const struct backlog *b, const struct job_status *status)
 }
 
 void backlog_json(const struct backlog *b, const char *job, int shard,
-                  const struct job_status *status, struct buf *out)
+                  const struct job_status *status, bool is_stored, struct buf *out)
 {
-    const char *why = b->gone[0] != 0 || status == NULL ? b->gone : status->why;
+    const char *why = b->gone[0] != 0 || is_stored || status == NULL ? b->gone : status->why;
     char id[UUID_TEXT_SIZE], since[DATETIME_TEXT_SIZE] = "";
 
     uuid_text(b->waiting.topic_id, id);
@@ -97,14 +97,18 @@ void backlog_json(const struct backlog *b, const char *job, int shard,
     json_put_int(out, "partition", b->waiting.partition);
     json_put_int(out, "rows", b->waiting.rows);
     json_put_int(out, "bytes", b->waiting.bytes);
-    json_put_text(out, "since", since[0] != 0 || status == NULL ? since : NULL);
+    json_put_text(out, "since", since[0] != 0 || is_stored ? since : NULL);
     json_put_bool(out, "or_before", b->waiting.since_more);
-    json_put_text(out, "why", why[0] != 0 || status == NULL ? why : NULL);
-    if (status != NULL) {
-        json_put_text(
-            out, "reason",
-            job_reason_name(b->gone[0] != 0 ? JOB_REASON_OUTPUT_BLOCKED : status->reason));
+    json_put_text(out, "why", why[0] != 0 || is_stored ? why : NULL);
+    if (status != NULL || !b->external) {
+        json_put_text(out, "reason",
+                      b->gone[0] != 0  ? job_reason_name(JOB_REASON_OUTPUT_BLOCKED)
+                      : status != NULL ? job_reason_name(status->reason)
+                                       : NULL);
         json_put_bool(out, "stuck", backlog_is_stuck(b, status));
+    } else {
+        json_put_null(out, "reason");
+        json_put_null(out, "stuck");
     }
     json_put_close(out, '}');
 }
