@@ -14,7 +14,7 @@
 
 static int list(struct dlq *d, struct err *e)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     size_t n = 0;
 
     (void)e;
@@ -31,7 +31,6 @@ static int list(struct dlq *d, struct err *e)
     }
     buf_append_str(&out, "]\n");
     terminal_write(stdout, buf_bytes(&out));
-    buf_deinit(&out);
     return 0;
 }
 
@@ -44,12 +43,11 @@ static int causes(struct dlq *d, struct err *e)
 
 static void write_json_line(struct dlq *d, const struct parked_record *r, FILE *f)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
     dlq_row_json(d, r, false, &out);
     buf_append_byte(&out, '\n');
     terminal_write(f, buf_bytes(&out));
-    buf_deinit(&out);
 }
 
 static int show(struct dlq *d, struct err *e)
@@ -94,20 +92,17 @@ static int export_rows(struct dlq *d, struct err *e)
 
 static int retry(struct dlq *d, struct err *e)
 {
-    int rc = dlq_require_selection(d, e);
-
-    if (rc == 0)
-        rc = parked_set_check_unblocked(&d->all, e);
-    return rc == 0 ? dlq_apply(d, DLQ_RETRY, e) : rc;
+    TRY(dlq_require_selection(d, e));
+    TRY(parked_set_check_unblocked(&d->all, e));
+    return dlq_apply(d, DLQ_RETRY, e);
 }
 
 static int skip(struct dlq *d, struct err *e)
 {
-    int rc = dlq_require_selection(d, e);
-
-    if (rc == 0 && args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
-        rc = err_set(e, LEAT_EUSAGE, "skip needs --reason TEXT, which is stored with the record");
-    return rc == 0 ? dlq_apply(d, DLQ_SKIP, e) : rc;
+    TRY(dlq_require_selection(d, e));
+    if (args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
+        return err_set(e, LEAT_EUSAGE, "skip needs --reason TEXT, which is stored with the record");
+    return dlq_apply(d, DLQ_SKIP, e);
 }
 
 struct action {

@@ -77,10 +77,8 @@ static int edit_from_line(struct dlq *d, struct bytes text, struct err *e)
 {
     struct value line;
     struct bytes value, edited;
-    int rc = value_decode(FORMAT_JSON, text, &d->arena, &line, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(value_decode(FORMAT_JSON, text, &d->arena, &line, e));
     struct value given = json_get(&line, "id", &d->arena);
     int64_t id;
     if (!parked_id_get(&given, dlq_default_shard(d), &id))
@@ -118,16 +116,15 @@ static int edit_from_export(struct dlq *d, struct bytes all, struct err *e)
 
 static int edit_one(struct dlq *d, struct buf *text, struct err *e)
 {
-    int rc = whole_file_read(d->args->n_positional > 3 ? d->args->positional[3] : NULL,
-                             TEXT_BYTES_MAX, text, e);
+    TRY(whole_file_read(d->args->n_positional > 3 ? d->args->positional[3] : NULL, TEXT_BYTES_MAX,
+                        text, e));
     struct bytes value = text->n > 0 ? buf_bytes(text) : BYTES_LIT("");
 
-    if (rc == 0)
-        rc = check_value(d, &value, e);
-    for (size_t i = 0; i < d->all.n && rc == 0; i++)
+    TRY(check_value(d, &value, e));
+    for (size_t i = 0; i < d->all.n; i++)
         if (d->all.rows[i].chosen)
-            rc = set_value(d, &d->all.rows[i], value, e);
-    return rc;
+            TRY(set_value(d, &d->all.rows[i], value, e));
+    return 0;
 }
 
 static int edit_by_replacing(struct dlq *d, struct err *e)
@@ -146,7 +143,7 @@ static int edit_by_replacing(struct dlq *d, struct err *e)
 
 int dlq_edit(struct dlq *d, struct err *e)
 {
-    struct buf text = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf text = BUF_EMPTY;
     int rc;
 
     if (args_has(d->args, "--find") || args_has(d->args, "--replace")) {
@@ -167,17 +164,12 @@ int dlq_edit(struct dlq *d, struct err *e)
     if (rc == LEAT_EEXISTS)
         rc = err_set(e, LEAT_EINVAL, "%s --force replaces it anyway",
                      arena_strdup(&d->arena, e->text));
-    if (rc == 0)
-        rc = dlq_apply(d, DLQ_EDIT, e);
-    buf_deinit(&text);
-    return rc;
+    return rc == 0 ? dlq_apply(d, DLQ_EDIT, e) : rc;
 }
 
 int dlq_undo(struct dlq *d, struct err *e)
 {
-    int rc = dlq_require_selection(d, e);
-
-    if (rc == 0)
-        rc = dlq_edit_choose_undone(&d->all, dlq_by_id(d), e);
-    return rc == 0 ? dlq_apply(d, DLQ_UNDO, e) : rc;
+    TRY(dlq_require_selection(d, e));
+    TRY(dlq_edit_choose_undone(&d->all, dlq_by_id(d), e));
+    return dlq_apply(d, DLQ_UNDO, e);
 }

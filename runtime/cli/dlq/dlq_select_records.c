@@ -65,17 +65,16 @@ static int select_records(struct dlq *d, struct err *e)
     const struct args *a = d->args;
     struct parked_filter f = filter_of(a);
     const char *text;
-    int rc = parked_filter_check(&f, e);
 
-    for (size_t i = 2; i < d->ids_end && rc == 0; i++)
-        rc = select_id(d, a->positional[i], e);
-    for (size_t i = 0; rc == 0 && (text = args_nth(a, "--id", i)) != NULL; i++)
-        rc = select_id(d, text, e);
-    if (rc == 0 && dlq_by_id(d))
+    TRY(parked_filter_check(&f, e));
+    for (size_t i = 2; i < d->ids_end; i++)
+        TRY(select_id(d, a->positional[i], e));
+    for (size_t i = 0; (text = args_nth(a, "--id", i)) != NULL; i++)
+        TRY(select_id(d, text, e));
+    if (dlq_by_id(d))
         return parked_set_check_filter(&d->all, &f, e);
-    if (rc == 0)
-        parked_set_choose(&d->all, &f);
-    return rc;
+    parked_set_choose(&d->all, &f);
+    return 0;
 }
 
 const char *dlq_given_twice(const struct args *a, const char *const *options)

@@ -181,16 +181,11 @@ static int compare_and_repair(const struct args *a, struct api_client *q, struct
 int mirror_commands_repair(const struct args *a, struct err *e)
 {
     struct shard_range job;
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
 
     if (a->n_positional != 3)
         return err_set(e, LEAT_EUSAGE, "repair takes a job and one sink");
-    int rc = shard_range_locate(a, a->positional[1], &job, e);
-    if (rc != 0)
-        return rc;
-    rc = err_wrap(e, shard_range_connect(&job, &q, e), "repair needs the job's running server");
-    if (rc == 0)
-        rc = compare_and_repair(a, &q, e);
-    api_client_close(&q);
-    return rc;
+    TRY(shard_range_locate(a, a->positional[1], &job, e));
+    TRY(err_wrap(e, shard_range_connect(&job, &q, e), "repair needs the job's running server"));
+    return compare_and_repair(a, &q, e);
 }

@@ -9,7 +9,7 @@
 #include "runtime/cli/command.h"
 #include "runtime/jobs/actions/admin_override_action.h"
 
-// Runs an action such as `drop JOB` in the server or, if no server runs, on the job database.
+// Runs an action such as `drop JOB` in each shard that the command selects.
 int override_command_run(const struct args *a, enum ruling_kind kind, int64_t from,
                          struct err *e) LEAT_CHECKED;
 

@@ -25,10 +25,9 @@ WITHOUT_JOB_STATE = """init check explain expr test torture run serve nodes tls 
     audit verify docs completion send time deploy retire purge""".split()
 SAME_AS_LEADER = [("query", "sums", "total"), ("query", "sums", "select total from sums"),
                   ("outbox", "sums"), ("outbox",), ("inputs", "sums"), ("restore", "--finish"),
-                  ("dlq", "show", "sums", "1"), ("dlq", "export", "sums")]
+                  ("dlq", "show", "sums", "1"), ("dlq", "export", "sums"), ("dlq", "list", "sums")]
 # These print other details on a follower, so each has a part of the right output.
-FORWARDED = {("dlq", "list", "sums"): "negative", ("produce", "in", "--wait"): "",
-             ("storage", "sums"): "table"}
+FORWARDED = {("produce", "in", "--wait"): "", ("storage", "sums"): "table"}
 REFUSED = [("plan", "changed.lua"), ("why", "sums", "in:0:0"), ("replay", "sums"),
            ("backup", "vault"), ("query", "sums", "total", "--live")]
 
