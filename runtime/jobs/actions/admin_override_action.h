@@ -51,7 +51,8 @@ int override_run(struct override_request *r, struct arena *a, struct override_re
 // Calls override_run, and writes the response of POST /v1/jobs/JOB/actions.
 int override_respond(struct override_request *r, struct arena *a, struct override_result *result,
                      struct buf *out, struct err *e) LEAT_CHECKED;
-// Writes the response of POST /v1/outbox/decisions. `waiting` is the message for a topic without an outcome.
+// Writes the response of POST /v1/outbox/decisions. `waiting` is the message for a topic without an
+// outcome.
 void override_json(const struct override_request *r, const struct override_result *result,
                    const char *waiting, struct buf *out);
 

@@ -26,9 +26,9 @@ bool backlog_matching(const char *path, const char *job, char out[ERR_TEXT_MAX])
 // embedded broker, their topic must have been deleted. On an external cluster they may still be in
 // flight, so `status` must report their topic as blocked, unless `status` is NULL.
 bool backlog_is_stuck(const struct backlog *b, const struct job_status *status);
-// Writes the backlog as a JSON object. `status` is NULL if no server runs the job. With `is_stored`,
-// `why` does not come from the status, and empty strings are written in place of nulls. `shard` is
-// negative without shards.
+// Writes the backlog as a JSON object. `status` is NULL if no server runs the job. With
+// `is_stored`, `why` does not come from the status, and empty strings are written in place of
+// nulls. `shard` is negative without shards.
 void backlog_json(const struct backlog *b, const char *job, int shard,
                   const struct job_status *status, bool is_stored, struct buf *out);
 

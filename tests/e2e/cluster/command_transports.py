@@ -144,7 +144,8 @@ class Transports(unittest.TestCase):
             self.produce("in", {"id": verb, "n": 1})
             self.wait("/v1/outbox", lambda j: j["out"] and j["out"][0]["stuck"])
             row = self.compare("outbox", "shop")[0]
-            self.assertEqual((row["rows"], row["stuck"], row["reason"]), (1, True, "output-blocked"))
+            self.assertEqual((row["rows"], row["stuck"], row["reason"]),
+                             (1, True, "output-blocked"))
             self.assertEqual(self.compare("outbox", verb, "shop", "--dry-run"), [{"records": 1}])
             self.compare("outbox", verb, "shop", code=2)
             self.assertEqual(self.compare("outbox", verb, "shop", "-r", "x")[0][verb], ["out"])
