@@ -7,13 +7,14 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/dlq/dlq_via_server.h"
+#include "runtime/cli/dlq/dlq.h"
+#include "runtime/plan/editions/editions.h"
 
 // --- list, show, export ---
 
 static int list(struct dlq *d, struct err *e)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     size_t n = 0;
 
     (void)e;
@@ -26,11 +27,10 @@ static int list(struct dlq *d, struct err *e)
         if (!d->all.rows[i].chosen)
             continue;
         buf_append_str(&out, n++ > 0 ? ",\n " : "");
-        dlq_row_json(d, &d->all.rows[i], &out);
+        dlq_row_json(d, &d->all.rows[i], true, &out);
     }
     buf_append_str(&out, "]\n");
     terminal_write(stdout, buf_bytes(&out));
-    buf_deinit(&out);
     return 0;
 }
 
@@ -43,12 +43,11 @@ static int causes(struct dlq *d, struct err *e)
 
 static void write_json_line(struct dlq *d, const struct parked_record *r, FILE *f)
 {
-    struct buf out = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
 
-    dlq_row_json(d, r, &out);
+    dlq_row_json(d, r, false, &out);
     buf_append_byte(&out, '\n');
     terminal_write(f, buf_bytes(&out));
-    buf_deinit(&out);
 }
 
 static int show(struct dlq *d, struct err *e)
@@ -93,20 +92,17 @@ static int export_rows(struct dlq *d, struct err *e)
 
 static int retry(struct dlq *d, struct err *e)
 {
-    int rc = dlq_require_selection(d, e);
-
-    if (rc == 0)
-        rc = parked_set_check_unblocked(&d->all, e);
-    return rc == 0 ? dlq_apply(d, DLQ_RETRY, e) : rc;
+    TRY(dlq_require_selection(d, e));
+    TRY(parked_set_check_unblocked(&d->all, e));
+    return dlq_apply(d, DLQ_RETRY, e);
 }
 
 static int skip(struct dlq *d, struct err *e)
 {
-    int rc = dlq_require_selection(d, e);
-
-    if (rc == 0 && args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
-        rc = err_set(e, LEAT_EUSAGE, "skip needs --reason TEXT, which is stored with the record");
-    return rc == 0 ? dlq_apply(d, DLQ_SKIP, e) : rc;
+    TRY(dlq_require_selection(d, e));
+    if (args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
+        return err_set(e, LEAT_EUSAGE, "skip needs --reason TEXT, which is stored with the record");
+    return dlq_apply(d, DLQ_SKIP, e);
 }
 
 struct action {
@@ -140,7 +136,7 @@ static int dlq_run(struct args *a)
     const struct action *v = a->verb != NULL ? a->verb->action : NULL;
     size_t n_extra = a->n_positional - 2, ids;
     struct err e = {0};
-    struct dlq d;
+    SCOPED(dlq_free) struct dlq d = {0};
 
     if (v == NULL)
         return unknown_verb(a, "one of list, show, causes, retry, edit, undo, skip, export");
@@ -152,15 +148,10 @@ static int dlq_run(struct args *a)
     if (v->run == dlq_edit && n_extra == 0 && !args_has(a, "--find"))
         return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
                            a->positional[1]);
-    int rc = dlq_init(&d, a, 2 + ids, &e);
-    if (rc == 0 && dlq_is_for_server(&d))
-        rc = dlq_via_server(&d, &e);
-    else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
-        rc = v->run(&d, &e);
-    int code =
-        rc == 0 && d.has_failed_again && dlq_reports_failed_retry(&d) ? EXIT_DECIDE : EXIT_OK;
-    dlq_free(&d);
-    return rc == 0 ? code : command_failed(a, &e);
+    if (dlq_load(&d, a, 2 + ids, &e) != 0 || v->run(&d, &e) != 0)
+        return command_failed(a, &e);
+    return d.has_failed_again && edition_has(d.all.edition, RULE_RETRY_EXIT_CODE) ? EXIT_DECIDE
+                                                                                  : EXIT_OK;
 }
 
 const struct command command_dlq = {
