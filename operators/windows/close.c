@@ -21,6 +21,7 @@
 #include "operators/windows/window.h"
 #include "runtime/base/array.h"
 #include "runtime/engine/state_blocks.h"
+#include "runtime/plan/plan_columns.h"
 
 #include <string.h>
 
@@ -272,8 +273,7 @@ bool aggregate_may_write_early(const struct plan *p)
     for (int i = 0; i < p->n_tables; i++) {
         const struct plan_table *t = &p->tables[i];
 
-        if (t->constrained || t->ttl != NULL ||
-            (t->body != NULL && strcasestr(t->body, "references") != NULL))
+        if (t->constrained || t->ttl != NULL || plan_table_has_foreign_keys(t))
             return false;
     }
     for (int i = 0; i < p->n_nodes && p->n_tables > 0; i++)

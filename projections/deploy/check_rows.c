@@ -14,22 +14,15 @@
 
 enum { ROWS_TRIED = 1000000 };
 
-static bool has_check(struct bytes line)
+static bool has_check(const struct sketch_column *c)
 {
-    struct sql_lexer l;
-    struct sql_token t;
-
-    sql_lexer_init(&l, line);
-    for (t = sql_next(&l); t.kind != SQL_END && t.kind != SQL_BAD; t = sql_next(&l))
-        if (sql_is(t, "check"))
-            return true;
-    return false;
+    return c->definition->clauses & DEF_CHECK;
 }
 
 static bool adds_check(const struct sketch_table *was, const struct sketch_table *is)
 {
     for (int i = 0; i < is->n_columns; i++)
-        if (sketch_find_column(was, is->columns[i].name) == NULL && has_check(is->columns[i].line))
+        if (sketch_find_column(was, is->columns[i].name) == NULL && has_check(&is->columns[i]))
             return true;
     return false;
 }
@@ -130,7 +123,7 @@ static void require_rebuild(struct differences *d, const char *table)
     for (int i = 0; i < d->n; i++) {
         struct difference *x = &d->items[i];
 
-        if (x->new_column == NULL || strcmp(x->name, table) != 0 || !has_check(x->new_column->line))
+        if (x->new_column == NULL || strcmp(x->name, table) != 0 || !has_check(x->new_column))
             continue;
         x->class = d->class = UPGRADE_REBUILD;
         x->from_now = d->from_now = false;

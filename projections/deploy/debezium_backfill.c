@@ -3,7 +3,6 @@
 
 #include "projections/state/state_rows.h"
 #include "projections/tables/history.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/input/debezium_entry.h"
 #include "runtime/record/json_null.h"
@@ -44,17 +43,6 @@ static const struct plan_node *copied_source(const struct plan *p, int table)
         n = &p->nodes[n->inputs[0].node];
     while (n->n_inputs == 1 && plan_node_has(n, TRAIT_SAME_VALUE));
     return n->kind == NODE_SOURCE && n->source.debezium.on ? n : NULL;
-}
-
-static bool has_reference(struct bytes line)
-{
-    struct sql_lexer l;
-
-    sql_lexer_init(&l, line);
-    for (struct sql_token t; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD;)
-        if (sql_is(t, "references"))
-            return true;
-    return false;
 }
 
 // Converts a row's value for a column. Returns false if it has none that fits.
@@ -158,7 +146,7 @@ int debezium_backfill(struct jobfile *jf, const struct differences *d, struct er
         struct column_fill f = {
             .source = table >= 0 ? copied_source(jf->plan, table) : NULL, .db = jf->db, .err = e};
 
-        if (f.source == NULL || has_reference(x->new_column->line))
+        if (f.source == NULL || (x->new_column->definition->clauses & DEF_REFERENCES))
             continue;
         f.table = &jf->ddl.tables[table];
         f.column = jobtable_column(f.table, bytes_str(x->new_column->name));

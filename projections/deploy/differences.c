@@ -6,7 +6,6 @@
 
 #include "projections/tables/table_ttl.h"
 #include "projections/deploy/differences_parts.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -60,53 +59,32 @@ static const char no_default[] = "no default";
 
 // What keeps SQLite from adding the column to a table that has rows, or its rows from meaning
 // something there; NULL: nothing.
-static const char *not_addable(struct bytes line, struct arena *a)
+static const char *not_addable(const struct definition_part *c)
 {
-    struct sql_lexer l;
-    struct sql_token t, before = {0};
-    bool not_null = false, fallback = false, constant = true, references = false, null = false;
+    const struct sql_token *fallback = c->fallback != NULL ? c->fallback->tokens : NULL;
+    bool is_null = fallback == NULL || sql_is(*fallback, "null");
 
-    sql_lexer_init(&l, line);
-    for (t = sql_next(&l); t.kind != SQL_END && t.kind != SQL_BAD; before = t, t = sql_next(&l)) {
-        if (sql_is(t, "primary") || sql_is(t, "unique"))
-            return "a key cannot be added to existing rows";
-        if (sql_is(t, "generated") || sql_is(t, "as"))
-            return "a computed column cannot be added to existing rows";
-        not_null = not_null || (sql_is(before, "not") && sql_is(t, "null"));
-        references = references || sql_is(t, "references");
-        fallback = fallback || sql_is(before, "default");
-        null = null || (sql_is(before, "default") && sql_is(t, "null"));
-        constant = constant &&
-                   !(sql_is(before, "default") &&
-                     (sql_is_punct(t, '(') || strncasecmp(sql_name(t, a), "current_", 8) == 0));
-    }
-    if (t.kind == SQL_BAD)
-        return "its default has more than one line";
-    if (!constant)
+    if (c->clauses & (DEF_PRIMARY_KEY | DEF_UNIQUE))
+        return "a key cannot be added to existing rows";
+    if (c->clauses & DEF_GENERATED)
+        return "a computed column cannot be added to existing rows";
+    if (!is_null && (sql_is_punct(*fallback, '(') || c->fallback->is_volatile))
         return "its default is not a constant";
-    if (references && fallback && !null)
+    if ((c->clauses & DEF_REFERENCES) && !is_null)
         return "a reference with a default cannot be added to existing rows";
-    return not_null && (!fallback || null) ? no_default : NULL;
+    return (c->clauses & DEF_NOT_NULL) && is_null ? no_default : NULL;
 }
 
 static const char *column_text(struct finding *f, const struct sketch_column *c)
 {
-    struct sql_lexer l;
-    struct sql_token t, before = {0};
-    struct buf out = BUF_EMPTY;
-    const char *text;
+    const struct definition_expr *fallback = c->definition->fallback;
+    const char *text =
+        arena_printf(f->arena, "column %s %s%s", c->name, c->type != NULL ? c->type : "",
+                     c->definition->clauses & DEF_NOT_NULL ? " not null" : "");
 
-    buf_printf(&out, "column %s %s", c->name, c->type != NULL ? c->type : "");
-    sql_lexer_init(&l, c->line);
-    for (t = sql_next(&l); t.kind != SQL_END && t.kind != SQL_BAD; before = t, t = sql_next(&l)) {
-        if (sql_is(before, "not") && sql_is(t, "null"))
-            buf_append_str(&out, " not null");
-        if (sql_is(before, "default"))
-            buf_printf(&out, " default %.*s", BYTES_FMT(t.text));
-    }
-    text = arena_strdup(f->arena, buf_cstr(&out));
-    buf_deinit(&out);
-    return text;
+    if (fallback == NULL)
+        return text;
+    return arena_printf(f->arena, "%s default %.*s", text, BYTES_FMT(fallback->text));
 }
 
 static bool types_equal(const struct sketch_column *a, const struct sketch_column *b)
@@ -122,7 +100,7 @@ static void compare_column(struct finding *f, const struct sketch_table *t,
         table_differs(f, t, '~',
                       arena_printf(f->arena, "column %s %s → %s", is->name, was->type, is->type),
                       "its type has changed");
-    else if (!bytes_eq(was->line, is->line))
+    else if (!bytes_eq(was->definition->text, is->definition->text))
         table_differs(f, t, '~', column_text(f, is), "its constraints have changed");
 }
 
@@ -140,16 +118,9 @@ static void column_is_new(struct finding *f, const struct sketch_table *t,
 
 // Tests whether a column's definition makes it a key or a foreign key. The constraints of the table
 // and of its other columns would change with the column, which is a difference of its own.
-static bool is_key(struct bytes line)
+static bool is_key(const struct definition_part *c)
 {
-    struct sql_lexer l;
-
-    sql_lexer_init(&l, line);
-    for (struct sql_token t = sql_next(&l); t.kind != SQL_END; t = sql_next(&l))
-        if (t.kind == SQL_BAD || sql_is(t, "primary") || sql_is(t, "unique") ||
-            sql_is(t, "references"))
-            return true;
-    return false;
+    return c->clauses & (DEF_PRIMARY_KEY | DEF_UNIQUE | DEF_REFERENCES);
 }
 
 // Beside a new column, it has probably been renamed, and its values are still wanted.
@@ -157,7 +128,7 @@ static void column_is_gone(struct finding *f, const struct sketch_table *t,
                            const struct sketch_column *c, bool gains_column)
 {
     bool can_drop =
-        f->is->plan != NULL && f->is->plan->is_automatic && !gains_column && !is_key(c->line);
+        f->is->plan != NULL && f->is->plan->is_automatic && !gains_column && !is_key(c->definition);
 
     finding_add(f, &(struct difference){
                        .class = UPGRADE_REBUILD,
@@ -189,25 +160,21 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
         if (old != NULL)
             compare_column(f, is, old, c);
         else
-            column_is_new(f, is, c, not_addable(c->line, f->arena));
+            column_is_new(f, is, c, not_addable(c->definition));
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
             column_is_gone(f, is, &was->columns[i], gains_column);
 }
 
-static void compare_constraints(struct finding *f, const struct sketch_table *was,
-                                const struct sketch_table *is)
+static void constraints_only_in(struct finding *f, const struct sketch_table *t, char sign,
+                                const struct sql_definition *d, const struct sketch_table *other)
 {
-    for (int i = 0; i < is->n_constraints; i++)
-        if (!sketch_has_constraint(was, is->constraints[i]))
-            table_differs(f, is, '+', arena_printf(f->arena, "%.*s", BYTES_FMT(is->constraints[i])),
-                          "existing rows may violate it");
-    for (int i = 0; i < was->n_constraints; i++)
-        if (!sketch_has_constraint(is, was->constraints[i]))
-            table_differs(f, is, '-',
-                          arena_printf(f->arena, "%.*s", BYTES_FMT(was->constraints[i])),
-                          "a constraint cannot be dropped from a table");
+    for (const struct definition_part *c = d->parts; c < d->parts + d->n_parts; c++)
+        if (c->name == NULL && !sketch_has_part(other, c->text))
+            table_differs(f, t, sign, arena_printf(f->arena, "%.*s", BYTES_FMT(c->text)),
+                          sign == '+' ? "existing rows may violate it"
+                                      : "a constraint cannot be dropped from a table");
 }
 
 static bool same_order(const struct sketch_table *was, const struct sketch_table *is)
@@ -232,11 +199,13 @@ static void compare_statements(struct finding *f, const struct sketch_table *was
     if (was->create == NULL || is->create == NULL || strcmp(was->create, is->create) == 0)
         return;
     compare_columns(f, was, is);
-    compare_constraints(f, was, is);
+    constraints_only_in(f, is, '+', &is->definition, was);
+    constraints_only_in(f, is, '-', &was->definition, is);
     if (!same_order(was, is))
         table_differs(f, is, '~', "the order of its columns",
                       sketch_runs_sql(f->is) ? "ctx.db:sql may address them by position" : NULL);
-    if (strcmp(was->end, is->end) != 0 || (f->out->n == before && !sketch_tables_alike(was, is)))
+    if (!bytes_eq(was->definition.options, is->definition.options) ||
+        (f->out->n == before && !sketch_tables_alike(was, is)))
         table_differs(f, is, '~', "how its rows are stored", "they are stored the old way");
 }
 

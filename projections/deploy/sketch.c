@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "runtime/base/sql_text.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/record/json_get.h"
 
@@ -222,10 +221,10 @@ struct sketch_column *sketch_find_column(const struct sketch_table *t, const cha
     return NULL;
 }
 
-bool sketch_has_constraint(const struct sketch_table *t, struct bytes line)
+bool sketch_has_part(const struct sketch_table *t, struct bytes text)
 {
-    for (int i = 0; i < t->n_constraints; i++)
-        if (bytes_eq(t->constraints[i], line))
+    for (int i = 0; i < t->definition.n_parts; i++)
+        if (bytes_eq(t->definition.parts[i].text, text))
             return true;
     return false;
 }
@@ -235,57 +234,34 @@ static bool is_within(const struct sketch_table *x, const struct sketch_table *y
     for (const struct sketch_column *c = x->columns; c < x->columns + x->n_columns; c++) {
         const struct sketch_column *twin = sketch_find_column(y, c->name);
 
-        if (twin == NULL || !bytes_eq(c->line, twin->line) ||
+        if (twin == NULL ||
             strcmp(c->type != NULL ? c->type : "", twin->type != NULL ? twin->type : "") != 0)
             return false;
     }
-    for (int i = 0; i < x->n_constraints; i++)
-        if (!sketch_has_constraint(y, x->constraints[i]))
+    for (int i = 0; i < x->definition.n_parts; i++)
+        if (!sketch_has_part(y, x->definition.parts[i].text))
             return false;
     return true;
 }
 
 bool sketch_tables_alike(const struct sketch_table *x, const struct sketch_table *y)
 {
-    return x->create != NULL && y->create != NULL && strcmp(x->end, y->end) == 0 &&
-           is_within(x, y) && is_within(y, x);
-}
-
-static struct bytes line_at(const char *p)
-{
-    struct bytes line = bytes_of(p, strcspn(p, "\n"));
-
-    if (line.n > 0 && line.p[line.n - 1] == ',')
-        line.n--;
-    while (line.n > 0 && line.p[0] == ' ')
-        line = bytes_of(line.p + 1, line.n - 1);
-    return line;
+    return x->create != NULL && y->create != NULL &&
+           bytes_eq(x->definition.options, y->definition.options) && is_within(x, y) &&
+           is_within(y, x);
 }
 
 void sketch_statement(struct sketch_table *t, const char *create, struct arena *a)
 {
-    const char *p = strchr(create, '\n');
-    size_t n = 1;
+    const struct sql_definition *d = &t->definition;
 
-    for (const char *q = create; *q; q++)
-        n += *q == '\n';
     t->create = create;
-    t->end = "";
-    t->columns = arena_zalloc(a, n * sizeof *t->columns);
-    t->constraints = arena_zalloc(a, n * sizeof *t->constraints);
-    for (; p != NULL; p = strchr(p, '\n')) {
-        struct bytes line = line_at(++p);
-        struct sql_lexer l;
-        if (strchr(p, '\n') == NULL) { // the last line
-            t->end = p;
-        } else if (line.n > 0 && line.p[0] == '"') {
-            sql_lexer_init(&l, line);
-            t->columns[t->n_columns++] =
-                (struct sketch_column){.name = sql_name(sql_next(&l), a), .line = line};
-        } else {
-            t->constraints[t->n_constraints++] = line;
-        }
-    }
+    if (t->select == NULL) // view_upgrade.c compares the columns of a view
+        t->definition = definition_of_statement(create, a);
+    t->columns = arena_zalloc(a, ((size_t)d->n_parts + 1) * sizeof *t->columns);
+    for (const struct definition_part *c = d->parts; c < d->parts + d->n_parts; c++)
+        if (c->name != NULL)
+            t->columns[t->n_columns++] = (struct sketch_column){.name = c->name, .definition = c};
 }
 
 // --- the whole ---

@@ -38,19 +38,17 @@ struct sketch_node {
 
 struct sketch_column {
     const char *name;
-    const char *type;  // the declared type; NULL: unknown
-    struct bytes line; // the column's line in the CREATE TABLE statement
+    const char *type;                         // the declared type; NULL: unknown
+    const struct definition_part *definition; // as in the CREATE TABLE statement
 };
 
 struct sketch_table {
     const char *name;
-    const char *create; // the CREATE TABLE statement; NULL: unknown
-    const char *select; // the SQL of a materialized view; NULL for a table
-    const char *end;    // the text after the column list, such as STRICT
+    const char *create;               // the CREATE TABLE statement; NULL: unknown
+    const char *select;               // the SQL of a materialized view; NULL for a table
+    struct sql_definition definition; // `create`, parsed; empty for a materialized view
     struct sketch_column *columns;
     int n_columns;
-    struct bytes *constraints; // the lines of the table-level constraints
-    int n_constraints;
     struct value config; // the table's object in the plan's JSON
 };
 
@@ -73,8 +71,7 @@ int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err
 // Computes `input` and `meaning` of all nodes from their `own`.
 void sketch_hash_meanings(struct sketch *o, struct arena *a);
 
-// Splits a CREATE TABLE statement in the layout of ddl.c: one line per column (beginning with a
-// quoted name) and per constraint.
+// Describes a table by its CREATE TABLE statement.
 void sketch_statement(struct sketch_table *t, const char *create, struct arena *a);
 
 // Returns whether the operator remembers what each changelog row contributed, to retract it later.
@@ -98,7 +95,8 @@ bool sketch_has_equivalent(const struct sketch *own, int node, const struct sket
 int sketch_find_node(const struct sketch *o, const char *id); // -1 if there is no such node
 struct sketch_table *sketch_find_table(const struct sketch *o, const char *name);
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);
-bool sketch_has_constraint(const struct sketch_table *t, struct bytes line);
+// Returns whether the table has a column or a constraint with exactly this definition.
+bool sketch_has_part(const struct sketch_table *t, struct bytes text);
 // Tests whether two tables have the same columns, constraints and storage, in any order.
 bool sketch_tables_alike(const struct sketch_table *x, const struct sketch_table *y);
 // Flags node `from` and all nodes downstream of it.

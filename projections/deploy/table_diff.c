@@ -176,12 +176,7 @@ static const char *reason_for(const struct table_diff *d, int part, const struct
 
 static bool is_volatile(const struct column *c)
 {
-    static const char *const words[] = {"random", "current_", "'now'", "()"};
-
-    for (size_t i = 0; c->fallback != NULL && i < ARRAY_LEN(words); i++)
-        if (strcasestr(c->fallback, words[i]) != NULL)
-            return true;
-    return false;
+    return c->fallback_expr != NULL && c->fallback_expr->is_volatile;
 }
 
 static void choose_columns(struct table_diff *d, int part, struct table_result *c)

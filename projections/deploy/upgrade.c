@@ -152,8 +152,8 @@ static int change_columns(struct jobfile *jf, const struct sketch_table *was,
         if (rc != 0 || sketch_find_column(was, c->name) != NULL)
             continue;
         added = arena_printf(&jf->arena, "%s%s%.*s", appends ? "" : added,
-                             !appends && added[0] ? " or " : "", BYTES_FMT(c->line));
-        rc = appends ? add_column(jf, is->name, c->line, e) : 0;
+                             !appends && added[0] ? " or " : "", BYTES_FMT(c->definition->text));
+        rc = appends ? add_column(jf, is->name, c->definition->text, e) : 0;
     }
     if (!appends)
         rc = new_results_recreate_table(jf->db, was, is, &jf->arena, e);

@@ -268,7 +268,8 @@ int query_merge(struct merge *m, const struct query_request *q, struct arena *a,
         return err_wrap(e, rc, "a shard cannot be merged");
     m->one = s.one;
     struct jobtable table = {.name = "rows", .columns = s.columns, .n_columns = s.n_columns};
-    table.create = create_sql(&s, a); // `page` reads the collations from it
+    table.create = create_sql(&s, a);
+    table.definition = definition_of_statement(table.create, a); // `page` needs the collations
     struct query_request request = merge_request(q, &s, a);
     rc = open_rows(&db, &table, parts, n, e);
     if (rc == 0) {

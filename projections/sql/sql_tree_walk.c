@@ -214,16 +214,17 @@ const struct column *sql_expr_origin(const struct sql_expr *x)
     return sql_expr_origin(x->from->select->parts[0]->results[x->column].expr);
 }
 
+// Applies SQLite's rule, by which the first of these parts that the type's name contains decides.
 static const char *affinity_of_type(const char *type)
 {
-    if (strcasestr(type, "int") != NULL)
-        return "INTEGER";
-    if (strcasestr(type, "char") || strcasestr(type, "clob") || strcasestr(type, "text"))
-        return "TEXT";
-    if (strcasestr(type, "blob") != NULL)
-        return "";
-    if (strcasestr(type, "real") || strcasestr(type, "floa") || strcasestr(type, "doub"))
-        return "REAL";
+    static const struct {
+        const char *part, *affinity;
+    } rules[] = {{"int", "INTEGER"}, {"char", "TEXT"}, {"clob", "TEXT"}, {"text", "TEXT"},
+                 {"blob", ""},       {"real", "REAL"}, {"floa", "REAL"}, {"doub", "REAL"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (strcasestr(type, rules[i].part) != NULL)
+            return rules[i].affinity;
     return "NUMERIC";
 }
 
@@ -245,36 +246,15 @@ const char *sql_expr_affinity(const struct sql_expr *x)
     return c == NULL || c->type == LOGICAL_ANY ? "" : affinity_of_type(logical_storage(c->type));
 }
 
-static bool is_name(struct sql_token x, const char *name)
-{
-    struct arena a;
-
-    arena_init(&a);
-    bool same = strcasecmp(sql_name(x, &a), name) == 0;
-    arena_deinit(&a);
-    return same;
-}
-
-// Returns the collation in the column's definition within CREATE TABLE, or NULL.
-static const char *declared_collation(const char *create, const char *column)
+// Returns the collation in the column's definition, in lower case, or NULL.
+static const char *declared_collation(const struct jobtable *t, const char *column)
 {
     static const char *const known[] = {"nocase", "rtrim", "_leat_decimal"};
-    struct sql_token x, before = {.kind = SQL_END};
-    struct sql_lexer l;
-    bool inside = false;
-    int depth = 0;
+    const struct definition_part *c = definition_column(&t->definition, bytes_str(column));
 
-    if (create == NULL || strcasestr(create, "collate") == NULL)
-        return NULL;
-    sql_lexer_init(&l, bytes_str(create));
-    for (; (x = sql_next(&l)).kind != SQL_END && x.kind != SQL_BAD; before = x) {
-        if (depth == 1 && (sql_is_punct(before, '(') || sql_is_punct(before, ',')))
-            inside = is_name(x, column);
-        for (size_t i = 0; i < ARRAY_LEN(known); i++)
-            if (depth == 1 && inside && sql_is(before, "collate") && is_name(x, known[i]))
-                return known[i];
-        depth += sql_is_punct(x, '(') - sql_is_punct(x, ')');
-    }
+    for (size_t i = 0; c != NULL && c->collation != NULL && i < ARRAY_LEN(known); i++)
+        if (strcasecmp(c->collation, known[i]) == 0)
+            return known[i];
     return NULL;
 }
 
@@ -299,6 +279,6 @@ const char *sql_expr_collation(const struct sql_expr *x)
     else if (x->from->kind == FROM_SELECT)
         found = sql_expr_collation(x->from->select->parts[0]->results[x->column].expr);
     else if (table_column(x) != NULL)
-        found = declared_collation(x->from->table->create, table_column(x)->name);
+        found = declared_collation(x->from->table, table_column(x)->name);
     return found != NULL && strcasecmp(found, "binary") != 0 ? found : NULL;
 }

@@ -52,12 +52,13 @@
 #include "projections/sql/sql_types_internal.h"
 #include "runtime/plan/editions/editions.h"
 
-// Returns whether an index uses lower() or upper(). Only SQLite's built-ins can use such an index.
+// Returns whether an index calls lower() or upper(). Only SQLite's built-ins can use such an index,
+// and all other calls must then agree with them, as in lower(name) = lower(:name).
 static bool has_case_index(const struct ddl *d)
 {
     for (int i = 0; i < d->n_indexes; i++)
-        if (strcasestr(d->indexes[i].create, "lower") != NULL ||
-            strcasestr(d->indexes[i].create, "upper") != NULL)
+        if (definition_uses(&d->indexes[i].definition, DEF_USES_FUNCTION, "lower") ||
+            definition_uses(&d->indexes[i].definition, DEF_USES_FUNCTION, "upper"))
             return true;
     return false;
 }

@@ -36,12 +36,14 @@ enum held_type {
     HELD_NUMBER,  // integers, floats, and decimals that are stored as texts
 };
 
+struct definition_expr;
 struct sql_item;
 
 struct column {
     const char *name;
     const char *type_text; // the type as it was declared, such as "decimal(10,2)"
     const char *fallback;  // the column's DEFAULT as SQL, or NULL
+    const struct definition_expr *fallback_expr; // the DEFAULT, parsed, or NULL
     // For a stored result of a select, the whole type of its expression; otherwise NULL.
     const struct sql_item *inferred;
     enum logical type;

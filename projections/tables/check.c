@@ -11,7 +11,6 @@
 #include "projections/query/query_merge.h"
 #include "projections/query/query_params.h"
 #include "projections/query/query_scans.h"
-#include "runtime/base/sql_text.h"
 #include "projections/query/routed_columns.h"
 #include "projections/sql/sql_prepare.h"
 #include "projections/tables/stored_units.h"
@@ -276,34 +275,14 @@ static bool always_changes(const struct plan *p, int table, struct bytes column)
     return c.updates > 0 && c.changes == c.updates;
 }
 
-// The columns of "customer, placed_at desc where ...", each the first word of its part.
-static void warn_index(const struct plan *p, int table, const struct plan_index *x, struct arena *a,
-                       struct diagnostics *warnings)
+static void warn_index(const struct plan *p, const struct jobindex *x, struct diagnostics *warnings)
 {
-    struct sql_lexer l;
-    struct sql_token t;
-    bool first = true;
-    int depth = 0;
-
-    sql_lexer_init(&l, bytes_str(x->sql));
-    for (t = sql_next(&l); t.kind != SQL_END && t.kind != SQL_BAD && !sql_is(t, "where");
-         t = sql_next(&l)) {
-        const char *name = sql_name(t, a);
-        depth += sql_is_punct(t, '(') - sql_is_punct(t, ')');
-        if (first && depth == 0 && always_changes(p, table, bytes_str(name)))
-            warn_at(CODE("index-always-changes"), warnings, p->file, x->line,
+    for (const struct definition_expr *term = x->definition.exprs; term != NULL; term = term->next)
+        if (term->column != NULL && always_changes(p, x->table, bytes_str(term->column)))
+            warn_at(CODE("index-always-changes"), warnings, p->file, x->declared->line,
                     "index \"%s\" of table %s: every event changes %s and therefore the index, "
                     "which slows down each write",
-                    x->sql, p->tables[table].name, name);
-        first = depth == 0 && sql_is_punct(t, ',');
-    }
-}
-
-static void warn_indexes(const struct plan *p, struct arena *a, struct diagnostics *warnings)
-{
-    for (int i = 0; i < p->n_tables; i++)
-        for (int k = 0; k < p->tables[i].n_indexes; k++)
-            warn_index(p, i, &p->tables[i].indexes[k], a, warnings);
+                    x->declared->sql, p->tables[x->table].name, term->column);
 }
 
 // --- changelogs of materialized views ---
@@ -387,7 +366,8 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct diagno
     if (rc == 0 && warnings != NULL) {
         warn_views(db, d, p, warnings);
         warn_materialized_views(db, d, p, warnings);
-        warn_indexes(p, a, warnings);
+        for (int i = 0; i < d->n_indexes; i++)
+            warn_index(p, &d->indexes[i], warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});
         warn_view_changes(p, d, warnings);
         warn_view_orders(p, d, warnings);

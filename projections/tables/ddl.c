@@ -3,9 +3,9 @@
 // A table's body is SQL from the job's author. It is read in three passes, each for what the others
 // cannot do:
 //
-//   tokens     finds the columns' types and rewrites ours (time, bool, decimal, json), which STRICT
-//              would refuse; refuses what could end a step's transaction or escape from the
-//              parentheses: conflict clauses, deferred keys, ";"
+//   parser     finds the columns' types, so that ours (time, bool, decimal, json), which STRICT
+//              would refuse, are rewritten; what could end a step's transaction or escape from the
+//              parentheses is refused: conflict clauses, deferred keys, ";"
 //   SQLite     makes the table in a scratch database, as one statement under an authorizer; its
 //              message is the user's message
 //   pragmas    columns, key, defaults and foreign keys are read back from what SQLite understood
@@ -34,11 +34,6 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/plan/editions/editions.h"
 
-struct tokens {
-    struct sql_token *items;
-    size_t n;
-};
-
 // A table whose statement is being built.
 struct draft {
     bool truncates_times;
@@ -46,34 +41,20 @@ struct draft {
     struct arena *arena;
     struct buf sql; // the text between the parentheses of CREATE TABLE
     struct column *columns;
-    int n_columns, cap_columns;
+    int n_columns;
 };
 
-static int tokens_read(struct arena *a, const char *text, struct tokens *out, struct err *e)
+static int tokens_check(const struct sql_definition *d, struct err *e)
 {
-    size_t n = strlen(text);
-    struct sql_lexer l;
-
-    sql_lexer_init(&l, bytes_of(text, n));
-    *out = (struct tokens){.items = arena_alloc(a, (n + 1) * sizeof(struct sql_token))};
-    for (;;) {
-        struct sql_token t = sql_next(&l);
-        if (t.kind == SQL_END)
-            return 0;
-        if (t.kind == SQL_BAD)
-            return err_set(e, LEAT_ELOAD, "unterminated quote or comment: %.*s",
-                           (int)(t.text.n < 30 ? t.text.n : 30), (const char *)t.text.p);
-        out->items[out->n++] = t;
-    }
-}
-
-static int tokens_check(const struct tokens *t, struct err *e)
-{
+    struct sql_token last = d->tokens[d->n_tokens > 0 ? d->n_tokens - 1 : 0];
     int depth = 0;
 
-    for (size_t i = 0; i < t->n; i++) {
-        struct sql_token x = t->items[i],
-                         y = i + 1 < t->n ? t->items[i + 1] : (struct sql_token){0};
+    if (last.kind == SQL_BAD)
+        return err_set(e, LEAT_ELOAD, "unterminated quote or comment: %.*s",
+                       (int)(last.text.n < 30 ? last.text.n : 30), (const char *)last.text.p);
+    for (size_t i = 0; i < d->n_tokens; i++) {
+        struct sql_token x = d->tokens[i], y = d->tokens[i + 1];
+
         depth += sql_is_punct(x, '(') - sql_is_punct(x, ')');
         if (depth < 0)
             return err_set(e, LEAT_ELOAD, "unmatched ')'");
@@ -88,45 +69,6 @@ static int tokens_check(const struct tokens *t, struct err *e)
                            "attributed to a record");
     }
     return depth == 0 ? 0 : err_set(e, LEAT_ELOAD, "a '(' is not closed");
-}
-
-static bool starts_constraint(struct sql_token t)
-{
-    static const char *const words[] = {"constraint", "primary", "unique", "check", "foreign"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (sql_is(t, words[i]))
-            return true;
-    return false;
-}
-
-static bool ends_type(struct sql_token t)
-{
-    static const char *const words[] = {
-        "constraint", "primary", "not",       "null",       "unique",     "check",     "default",
-        "collate",    "as",      "generated", "references", "deferrable", "initially", "on"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (sql_is(t, words[i]))
-            return true;
-    return t.kind != SQL_WORD && t.kind != SQL_NAME;
-}
-
-// The tokens of a type, joined: "decimal(10,2)". Returns how many there are.
-static size_t declared_type(const struct sql_token *t, size_t n, struct buf *out)
-{
-    size_t i = 0;
-
-    while (i < n && !ends_type(t[i]))
-        sql_append(out, t[i++]);
-    if (i == 0 || i >= n || !sql_is_punct(t[i], '('))
-        return i;
-    for (; i < n; i++) {
-        buf_append_bytes(out, t[i].text);
-        if (sql_is_punct(t[i], ')'))
-            return i + 1;
-    }
-    return i;
 }
 
 // The name of the constraint is what SQLite reports when `add` overflows the column.
@@ -169,32 +111,14 @@ static void append_check(struct draft *d, const struct column *c)
         buf_printf(&d->sql, " BETWEEN -%.*s AND %.*s)", c->precision, nines, c->precision, nines);
 }
 
-static struct column *draft_column(struct draft *d)
-{
-    if (d->n_columns == d->cap_columns) {
-        int cap = d->cap_columns ? 2 * d->cap_columns : 16;
-        struct column *grown = arena_zalloc(d->arena, (size_t)cap * sizeof *grown);
-        if (d->n_columns > 0)
-            memcpy(grown, d->columns, (size_t)d->n_columns * sizeof *grown);
-        d->columns = grown;
-        d->cap_columns = cap;
-    }
-    return &d->columns[d->n_columns++];
-}
-
 // name type constraint...
-static int column_def(struct draft *d, const struct sql_token *t, size_t n, struct err *e)
+static int column_def(struct draft *d, const struct definition_part *part, struct err *e)
 {
-    struct column *c = draft_column(d);
-    struct buf type = BUF_EMPTY;
-    bool ours;
-    size_t i;
+    struct column *c = &d->columns[d->n_columns++];
 
-    *c = (struct column){.name = sql_name(t[0], d->arena)};
-    i = 1 + declared_type(t + 1, n - 1, &type);
-    c->type_text = arena_strdup(d->arena, buf_cstr(&type));
-    ours = logical_parse(buf_bytes(&type), &c->type, &c->precision, &c->scale);
-    buf_deinit(&type);
+    *c = (struct column){
+        .name = part->name, .type_text = part->type, .fallback_expr = part->fallback};
+    bool ours = logical_parse(bytes_str(part->type), &c->type, &c->precision, &c->scale);
     if (strncasecmp(c->name, "_leat", 5) == 0)
         return err_set(e, LEAT_ELOAD, "column %s: names that begin with _leat are reserved",
                        c->name);
@@ -212,47 +136,37 @@ static int column_def(struct draft *d, const struct sql_token *t, size_t n, stru
     }
     if (ours)
         append_check(d, c);
-    for (; i < n; i++)
-        sql_append(&d->sql, t[i]);
+    for (size_t i = part->n_head; i < part->n_tokens; i++)
+        sql_append(&d->sql, part->tokens[i]);
     if (c->type == LOGICAL_WIDE) // last, because SQLite would give its name to later checks too
         append_wide_check(d, c);
     return 0;
 }
 
-static int draft_part(struct draft *d, const struct sql_token *t, size_t n, struct err *e)
+static int draft_part(struct draft *d, const struct definition_part *part, struct err *e)
 {
-    if (n == 0)
+    if (part->n_tokens == 0)
         return err_set(e, LEAT_ELOAD,
                        "empty column definition: a doubled, leading or trailing comma");
     if (d->sql.n > 0)
         buf_append_str(&d->sql, ",\n");
-    if (!starts_constraint(t[0]))
-        return column_def(d, t, n, e);
-    for (size_t i = 0; i < n; i++)
-        sql_append(&d->sql, t[i]);
+    if (part->name != NULL)
+        return column_def(d, part, e);
+    for (size_t i = 0; i < part->n_tokens; i++)
+        sql_append(&d->sql, part->tokens[i]);
     return 0;
 }
 
-// Splits at the commas outside of parentheses.
-static int draft_body(struct draft *d, struct err *e)
+static int draft_body(struct draft *d, struct sql_definition *body, struct err *e)
 {
-    struct tokens t;
-    size_t from = 0;
-    int depth = 0;
-    int rc = tokens_read(d->arena, d->plan->body, &t, e);
+    *body = definition_of_table(d->plan->body, d->arena);
+    d->columns = arena_zalloc(d->arena, (size_t)body->n_parts * sizeof *d->columns);
+    int rc = tokens_check(body, e);
 
-    if (rc == 0)
-        rc = tokens_check(&t, e);
-    if (rc == 0 && wide_rewrite_table(t.items, t.n, d->arena, e) < 0)
+    if (rc == 0 && wide_rewrite_table(body->tokens, body->n_tokens, d->arena, e) < 0)
         rc = LEAT_ELOAD;
-    for (size_t i = 0; rc == 0 && i <= t.n; i++) {
-        if (i < t.n)
-            depth += sql_is_punct(t.items[i], '(') - sql_is_punct(t.items[i], ')');
-        if (i == t.n || (depth == 0 && sql_is_punct(t.items[i], ','))) {
-            rc = draft_part(d, t.items + from, i - from, e);
-            from = i + 1;
-        }
-    }
+    for (int i = 0; i < body->n_parts && rc == 0; i++)
+        rc = draft_part(d, &body->parts[i], e);
     return rc;
 }
 
@@ -396,7 +310,7 @@ static void fill_lists(struct jobtable *t, struct arena *a)
 static int build_table(struct db *db, struct draft *d, struct jobtable *out, struct err *e)
 {
     bool bare = d->plan->without_rowid;
-    int rc = draft_body(d, e);
+    int rc = draft_body(d, &out->definition, e);
 
     if (rc < 0)
         return rc;
@@ -520,32 +434,25 @@ static int check_foreign_keys(struct db *db, const struct ddl *d, const struct j
 }
 
 // "customer, placed_at desc where status = 'placed'" as columns and condition.
-static int index_text(struct buf *out, struct arena *a, const struct jobtable *of, const char *text,
-                      struct err *e)
+static int index_text(struct buf *out, struct arena *a, const struct jobtable *of,
+                      const struct sql_definition *index, struct err *e)
 {
-    struct tokens t;
-    int depth = 0;
-    bool where = false;
-    int rc = tokens_read(a, text, &t, e);
+    const struct sql_token *where = NULL;
+    int rc = tokens_check(index, e);
 
     if (rc == 0)
-        rc = tokens_check(&t, e);
-    if (rc == 0)
-        rc = wide_rewrite(t.items, t.n, of->columns, of->n_columns, a, e);
+        rc = wide_rewrite(index->tokens, index->n_tokens, of->columns, of->n_columns, a, e);
     if (rc < 0)
         return rc;
+    for (const struct definition_expr *x = index->exprs; x != NULL; x = x->next)
+        where = x->clause == DEF_INDEX_WHERE ? x->tokens - 1 : NULL;
     buf_append_str(out, " (");
-    for (size_t i = 0; i < t.n; i++) {
-        depth += sql_is_punct(t.items[i], '(') - sql_is_punct(t.items[i], ')');
-        if (depth == 0 && !where && sql_is(t.items[i], "where")) {
-            where = true;
+    for (const struct sql_token *t = index->tokens; t < index->tokens + index->n_tokens; t++)
+        if (t == where)
             buf_append_str(out, ") WHERE");
-        } else {
-            sql_append(out, t.items[i]);
-        }
-    }
-    if (!where)
-        buf_append_str(out, ")");
+        else
+            sql_append(out, *t);
+    buf_append_str(out, where == NULL ? ")" : "");
     return 0;
 }
 
@@ -561,7 +468,8 @@ static int build_index(struct db *db, const struct jobtable *t, const struct pla
     sql_append_name(&sql, out->name);
     buf_append_str(&sql, " ON ");
     sql_append_name(&sql, t->name);
-    rc = index_text(&sql, a, t, x->sql, e);
+    out->definition = definition_of_index(x->sql, a);
+    rc = index_text(&sql, a, t, &out->definition, e);
     if (rc == 0) {
         out->create = arena_strdup(a, buf_cstr(&sql));
         rc = make(db, out->name, out->create, e);

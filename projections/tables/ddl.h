@@ -26,6 +26,8 @@ enum by_time { BY_TIME_NOTHING, BY_TIME_CHANGED, BY_TIME_GONE };
 struct jobtable {
     const char *name;
     const char *create; // the statement that makes it
+    // A declared table as the job defines it, without the checks of its types; any other, `create`.
+    struct sql_definition definition;
     struct column *columns;
     int n_columns;
     bool bare;                   // the table is WITHOUT ROWID
@@ -55,6 +57,7 @@ struct jobindex {
     const char *create;
     const struct plan_index *declared; // NULL for an index of leat's own
     int table;                         // the table of a declared index
+    struct sql_definition definition;  // empty for an index of leat's own
 };
 
 struct jobview {

@@ -10,16 +10,6 @@
 #include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
 
-bool index_may_fail(const struct plan_index *index)
-{
-    static const char *const operators[] = {"(", "->", "||", "like", "glob"};
-
-    for (size_t i = 0; i < ARRAY_LEN(operators); i++)
-        if (strcasestr(index->sql, operators[i]) != NULL)
-            return true;
-    return false;
-}
-
 // Tests whether a function may run SQL, whose speed and row order depend on the indexes.
 static bool may_run_sql(const struct plan *p)
 {
@@ -31,14 +21,15 @@ static bool may_run_sql(const struct plan *p)
 
 // Tests whether SQLite may use the index to find the children of a parent row. If changes() shows
 // the order of a cascade, even a scan must use the same index as it does later.
-static bool serves_foreign_key(const struct plan *p, const struct jobtable *t, const char *sql)
+static bool serves_foreign_key(const struct plan *p, const struct jobtable *t,
+                               const struct jobindex *x)
 {
     for (int i = 0; i < p->n_nodes && t->n_fks > 0; i++)
         if (p->nodes[i].kind == NODE_CHANGES)
             return true;
     for (int i = 0; i < t->n_fks; i++)
         for (int k = 0; k < t->fks[i].n; k++)
-            if (strcasestr(sql, t->fks[i].from[k]) != NULL)
+            if (definition_uses(&x->definition, DEF_USES_COLUMN, t->fks[i].from[k]))
                 return true;
     return false;
 }
@@ -57,9 +48,9 @@ static bool only_queries_use(const struct jobfile *jf, const struct jobindex *x)
 {
     const struct jobtable *t = &jf->ddl.tables[x->table];
 
-    return x->declared != NULL && !index_may_fail(x->declared) && t->ttl_column == NULL &&
+    return x->declared != NULL && !definition_may_fail(&x->definition) && t->ttl_column == NULL &&
            jf->plan->tables[x->table].aggregate < 0 && !is_read_by_view(&jf->ddl, t) &&
-           !serves_foreign_key(jf->plan, t, x->declared->sql);
+           !serves_foreign_key(jf->plan, t, x);
 }
 
 // Commits the open transaction, or rolls it back if `rc` is an error.

@@ -15,7 +15,4 @@ int deferred_indexes_drop(struct store *store, struct err *e) LEAT_CHECKED;
 // Creates all missing indexes in one transaction, between steps.
 int deferred_indexes_create(struct store *store, struct err *e) LEAT_CHECKED;
 
-// Tests whether evaluating an index's columns and condition can raise an error.
-bool index_may_fail(const struct plan_index *index);
-
 #endif

@@ -165,6 +165,7 @@ static int build_one(struct db *scratch, const struct plan *p, int table, struct
         rc = db_exec(scratch, h->create, e);
     if (rc < 0)
         return rc;
+    h->definition = definition_of_statement(h->create, a);
     describe(h, t, a);
     t->history = h;
     return 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Dependency analysis of indexes. SQLite lists the plain columns of an index. Those of expressions,
-// conditions and computed columns are the names among their tokens.
+// conditions and computed columns come from their definitions.
 #include "projections/tables/indexed_columns.h"
 
 #include <sqlite3.h>
@@ -9,7 +9,6 @@
 
 #include "projections/tables/rows.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
 
 enum { COLUMNS_MAX = 64 };
@@ -19,7 +18,7 @@ struct analysis {
     const struct jobtable *t;
     struct indexed_columns *out;
     struct arena arena;
-    uint64_t inputs[COLUMNS_MAX]; // the columns that each column's definition names
+    uint64_t inputs[COLUMNS_MAX]; // the columns that each computed column uses
     bool needs_full_update;
 };
 
@@ -31,37 +30,24 @@ uint64_t indexed_columns_bit(const struct jobtable *t, const char *name)
     return 0;
 }
 
-static uint64_t token_bit(struct analysis *a, struct sql_token token)
+static uint64_t columns_used(const struct jobtable *t, const struct definition_expr *x)
 {
-    bool is_name = token.kind == SQL_WORD || token.kind == SQL_NAME;
+    uint64_t set = 0;
 
-    return is_name ? indexed_columns_bit(a->t, sql_name(token, &a->arena)) : 0;
+    for (const struct definition_use *use = x->uses; use != NULL; use = use->next)
+        set |= use->kind == DEF_USES_COLUMN ? indexed_columns_bit(t, use->name) : 0;
+    return set;
 }
 
-static bool is_volatile(struct sql_token t)
-{
-    return sql_is(t, "random") || sql_is(t, "randomblob") || sql_is(t, "current_timestamp") ||
-           sql_is(t, "current_date") || sql_is(t, "current_time");
-}
-
-// Reads CREATE TABLE. SQLite skips a CHECK without assigned columns, which shows if it is volatile.
+// SQLite skips a CHECK without assigned columns, which shows if it is volatile.
 static void read_definitions(struct analysis *a)
 {
-    struct sql_lexer lexer;
-    int depth = 0, column = 0;
-    bool in_check = false;
+    for (const struct definition_expr *x = a->t->definition.exprs; x != NULL; x = x->next) {
+        uint64_t computed = x->clause == DEF_GENERATED ? indexed_columns_bit(a->t, x->column) : 0;
 
-    sql_lexer_init(&lexer, bytes_str(a->t->create));
-    for (struct sql_token t = sql_next(&lexer); t.kind != SQL_END; t = sql_next(&lexer)) {
-        depth += (t.text.p[0] == '(') - (t.text.p[0] == ')');
-        if (depth == 1) {
-            column += t.text.p[0] == ',';
-            in_check = sql_is(t, "check");
-        } else if (in_check) {
-            a->needs_full_update |= is_volatile(t);
-        } else if (depth > 1 && column < COLUMNS_MAX) {
-            a->inputs[column] |= token_bit(a, t);
-        }
+        a->needs_full_update |= x->clause == DEF_CHECK && x->is_volatile;
+        if (computed != 0)
+            a->inputs[__builtin_ctzll(computed)] = columns_used(a->t, x);
     }
 }
 
@@ -73,7 +59,8 @@ static int add_column(void *arg, struct db_stmt *s)
     const char *name = (const char *)db_column_text(s, NAME).p, *declared = NULL;
     const char *collation = (const char *)db_column_text(s, KEY_COLLATION).p;
     uint64_t set = indexed_columns_bit(a->t, name), before = 0;
-    struct sql_lexer lexer;
+    struct sql_definition index =
+        definition_of_statement((const char *)db_column_text(s, CREATE).p, &a->arena);
 
     // A key that compares unlike its column may match several rows.
     if (collation != NULL &&
@@ -81,13 +68,12 @@ static int add_column(void *arg, struct db_stmt *s)
                                        &declared, NULL, NULL, NULL) != SQLITE_OK ||
          strcasecmp(declared, collation) != 0))
         a->needs_full_update = true;
-    sql_lexer_init(&lexer, db_column_text(s, CREATE));
-    for (struct sql_token t = sql_next(&lexer); t.kind != SQL_END; t = sql_next(&lexer))
-        set |= token_bit(a, t);
+    for (const struct definition_expr *x = index.exprs; x != NULL; x = x->next)
+        set |= columns_used(a->t, x);
     while (set != before) {
         before = set;
         for (int i = 0; i < COLUMNS_MAX; i++)
-            set |= (set >> i & 1) && a->t->columns[i].generated ? a->inputs[i] : 0;
+            set |= set >> i & 1 ? a->inputs[i] : 0;
     }
     a->out->n += db_column_int(s, POSITION) == 0 && a->out->n < INDEXED_SETS_MAX;
     a->out->sets[a->out->n - 1] |= set;

@@ -29,6 +29,7 @@ enum {
 
 struct assignment {
     char *column, *value;
+    bool is_constant;
     uint64_t bit; // the column, as in indexed_columns.h
 };
 
@@ -73,10 +74,11 @@ struct row_update *row_update_new(struct jobfile *jf, const char *table)
     return u;
 }
 
-void row_update_set(struct row_update *u, const char *column, const char *value)
+void row_update_set(struct row_update *u, const char *column, const char *value, bool is_constant)
 {
     u->set = heap_realloc(u->set, (size_t)(u->n_set + 1) * sizeof *u->set);
-    u->set[u->n_set++] = (struct assignment){heap_strdup(column), heap_strdup(value), 0};
+    u->set[u->n_set++] =
+        (struct assignment){heap_strdup(column), heap_strdup(value), is_constant, 0};
 }
 
 void row_update_set_parameter(struct row_update *u, const char *column, int parameter)
@@ -84,7 +86,7 @@ void row_update_set_parameter(struct row_update *u, const char *column, int para
     char value[16];
 
     (void)snprintf(value, sizeof value, "?%d", parameter);
-    row_update_set(u, column, value);
+    row_update_set(u, column, value, true);
 }
 
 static int prepare(struct row_update *u, uint64_t omitted, struct db_stmt **out, struct err *e)
@@ -185,18 +187,6 @@ static void guard(sqlite3_context *context, int n, sqlite3_value **values)
     sqlite3_result_int(context, u->kept == u->current->omitted && !u->skipped);
 }
 
-// Tests for a parameter or a literal, which the guard can evaluate without any effect.
-static bool is_constant(const char *value)
-{
-    struct sql_lexer lexer;
-
-    sql_lexer_init(&lexer, bytes_str(value));
-    for (struct sql_token t = sql_next(&lexer); t.kind != SQL_END; t = sql_next(&lexer))
-        if (t.kind == SQL_WORD && !sql_is(t, "null") && !sql_is(t, "true") && !sql_is(t, "false"))
-            return false;
-    return true;
-}
-
 static int find_indexes(struct row_update *u, struct err *e)
 {
     struct rows *rows = u->jf->rows;
@@ -215,7 +205,7 @@ static int find_indexes(struct row_update *u, struct err *e)
     forget_statements(u);
     for (int i = 0; i < u->n_set; i++) {
         u->set[i].bit = indexed_columns_bit(u->table, u->set[i].column);
-        constant |= i < COMPARED_MAX && is_constant(u->set[i].value) ? u->set[i].bit : 0;
+        constant |= i < COMPARED_MAX && u->set[i].is_constant ? u->set[i].bit : 0;
         constant &= ~(assigned & u->set[i].bit);
         assigned |= u->set[i].bit;
     }

@@ -16,8 +16,9 @@ struct row_update;
 
 // Creates an update without assignments. Only the indexes of declared tables are considered.
 struct row_update *row_update_new(struct jobfile *jf, const char *table);
-// Adds an assignment. The SQL expression `value` is copied.
-void row_update_set(struct row_update *u, const char *column, const char *value);
+// Adds an assignment. The SQL expression `value` is copied. It is constant if the guard can
+// evaluate it without any effect, like a parameter or a literal.
+void row_update_set(struct row_update *u, const char *column, const char *value, bool is_constant);
 void row_update_set_parameter(struct row_update *u, const char *column, int parameter);
 // Completes the update with " WHERE ...", which compares the whole primary key.
 int row_update_prepare(struct row_update *u, const char *where, struct err *e) LEAT_CHECKED;

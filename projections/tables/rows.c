@@ -126,14 +126,16 @@ static void add_assignments(const struct table_action *a, const struct variant *
             append_sum(sql, a->cells[i], true, param);
         else
             buf_printf(sql, "?%d", param);
-        row_update_set(v->update, a->cells[i]->name, buf_cstr(sql));
+        row_update_set(v->update, a->cells[i]->name, buf_cstr(sql),
+                       has(v, i) ? a->verb != VERB_ADD
+                                 : definition_is_constant(a->cells[i]->fallback_expr));
         buf_clear(sql);
         n++;
     }
     // Nothing to set: still finds out whether the row is there.
     if (n == 0) {
         sql_append_name(sql, a->key[0]->name);
-        row_update_set(v->update, a->key[0]->name, buf_cstr(sql));
+        row_update_set(v->update, a->key[0]->name, buf_cstr(sql), true);
         buf_clear(sql);
     }
 }

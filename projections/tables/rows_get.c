@@ -180,8 +180,7 @@ bool rows_constant_default(struct jobfile *jf, const struct column *c, struct va
     *out = VALUE_OF_NULL;
     if (c->fallback == NULL)
         return true;
-    if (strchr(c->fallback, '(') != NULL || strcasestr(c->fallback, "current_") != NULL ||
-        !evaluate_default(jf, c->fallback, NULL, out))
+    if (!definition_is_constant(c->fallback_expr) || !evaluate_default(jf, c->fallback, NULL, out))
         return false;
     if (c->type == LOGICAL_REAL && out->type == VALUE_INT && out->i == (int32_t)out->i)
         *out = value_float((double)out->i);

@@ -8,7 +8,6 @@
 #include "projections/domains/operation_domains.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
 
 enum { SCALE_OF_SECONDS = -3, SCALE_OF_MICROS = 3, EXPONENT_MAX = 18 };
@@ -358,47 +357,28 @@ static void check_terms(struct lint *l, struct bytes terms, const struct column 
         (void)unify(l, column_unit(target), unit_of(l, over->order[i].expr));
 }
 
-static void check_body(struct lint *l, const char *body, const char *place)
+static void check_body(struct lint *l, const char *place)
 {
-    struct sql_token t, before = {0};
-    const struct column *c = NULL;
-    struct sql_lexer lexer;
-
-    sql_lexer_init(&lexer, bytes_str(body));
-    for (; (t = sql_next(&lexer)).kind != SQL_END; before = t) {
-        const uint8_t *start = t.text.p;
-
-        if (before.kind == SQL_END || sql_is_punct(before, ','))
-            c = jobtable_column(l->table, bytes_str(sql_name(t, l->arena)));
-        for (int depth = sql_is_punct(t, '('); depth > 0 && (t = sql_next(&lexer)).kind != SQL_END;)
-            depth += sql_is_punct(t, '(') - sql_is_punct(t, ')');
-        struct bytes group = bytes_of(start, (size_t)(lexer.p - start));
-        if (sql_is(before, "check")) {
+    for (const struct definition_expr *x = l->table->definition.exprs; x != NULL; x = x->next)
+        if (x->clause == DEF_CHECK) {
             l->place = arena_printf(l->arena, "%s: a check", place);
-            check_terms(l, group, NULL);
-        } else if (c != NULL && sql_is(before, "as")) {
-            l->place = arena_printf(l->arena, "%s: the generated column %s", place, c->name);
-            check_terms(l, group, c);
+            check_terms(l, x->text, NULL);
+        } else if (x->clause == DEF_GENERATED) {
+            l->place = arena_printf(l->arena, "%s: the generated column %s", place, x->column);
+            check_terms(l, x->text, jobtable_column(l->table, bytes_str(x->column)));
         }
-    }
     l->place = arena_printf(l->arena, "%s: a default", place);
     for (int i = 0; i < l->table->n_columns; i++)
         if (l->table->columns[i].fallback != NULL)
             check_terms(l, bytes_str(l->table->columns[i].fallback), &l->table->columns[i]);
 }
 
-static void check_index(struct lint *l, const char *sql)
+static void check_index(struct lint *l, const struct jobindex *index)
 {
-    struct bytes terms = bytes_str(sql);
-    struct sql_lexer lexer;
-
-    sql_lexer_init(&lexer, terms);
-    for (struct sql_token t; (t = sql_next(&lexer)).kind != SQL_END;)
-        if (sql_is(t, "where")) {
-            terms.n = (size_t)(t.text.p - terms.p);
-            check_terms(l, bytes_str((const char *)lexer.p), NULL);
-        }
-    check_terms(l, terms, NULL);
+    l->line = index->declared->line;
+    l->place = arena_printf(l->arena, "an index of %s", l->table->name);
+    for (const struct definition_expr *x = index->definition.exprs; x != NULL; x = x->next)
+        check_terms(l, x->text, NULL);
 }
 
 void stored_units_warn(struct db *db, const struct ddl *d, const struct plan *p,
@@ -411,12 +391,10 @@ void stored_units_warn(struct db *db, const struct ddl *d, const struct plan *p,
 
         l.file = p->file;
         l.line = t->line;
-        check_body(&l, t->body, arena_printf(&a, "table %s", t->name));
-        for (int k = 0; k < t->n_indexes; k++) {
-            l.line = t->indexes[k].line;
-            l.place = arena_printf(&a, "an index of %s", t->name);
-            check_index(&l, t->indexes[k].sql);
-        }
+        check_body(&l, arena_printf(&a, "table %s", t->name));
+        for (const struct jobindex *x = d->indexes; x < d->indexes + d->n_indexes; x++)
+            if (x->declared != NULL && x->table == i)
+                check_index(&l, x);
         arena_deinit(&a);
     }
 }

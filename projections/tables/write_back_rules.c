@@ -11,23 +11,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "projections/tables/deferred_indexes.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
-#include "runtime/base/sql_text.h"
-
-static bool has_word(const char *sql, const char *const *words)
-{
-    struct sql_lexer lexer;
-
-    sql_lexer_init(&lexer, bytes_str(sql));
-    for (struct sql_token t = sql_next(&lexer); t.kind != SQL_END; t = sql_next(&lexer))
-        for (const char *const *word = words; *word != NULL; word++)
-            if (sql_is(t, *word))
-                return true;
-    return false;
-}
 
 // Tests whether two keys of this column are equal exactly if their stored bytes are.
 static bool compares_as_bytes(const struct column *c)
@@ -37,8 +23,7 @@ static bool compares_as_bytes(const struct column *c)
 
 static const char *find_obstacle(const struct plan_table *plan, const struct jobtable *t)
 {
-    static const char *const relating[] = {"unique", "collate", NULL};
-    static const char *const descending[] = {"desc", NULL};
+    const struct sql_definition *d = &t->definition;
 
     if (plan->aggregate >= 0)
         return "belongs to an aggregate";
@@ -48,12 +33,13 @@ static const char *find_obstacle(const struct plan_table *plan, const struct job
         return "has a default for the column of its ttl";
     if (t->n_columns > BUFFERED_COLUMNS_MAX)
         return "has more than 64 columns";
-    if (has_word(plan->body, relating))
+    if ((d->clauses & (DEF_UNIQUE | DEF_COLLATE)) || definition_uses(d, DEF_USES_COLLATION, NULL))
         return "has `unique` or `collate`";
-    if (strcasestr(plan->body, "random") != NULL)
+    if (definition_uses(d, DEF_USES_FUNCTION, "random") ||
+        definition_uses(d, DEF_USES_FUNCTION, "randomblob"))
         return "may use random()";
     // An INTEGER PRIMARY KEY DESC is not the rowid, so such rows are stored in order of arrival.
-    if (!t->bare && has_word(plan->body, descending))
+    if (!t->bare && (d->clauses & DEF_DESCENDING))
         return "has a descending key";
     for (int i = 0; i < t->n_pk; i++)
         if (!compares_as_bytes(&t->columns[t->pk[i]]))
@@ -61,16 +47,14 @@ static const char *find_obstacle(const struct plan_table *plan, const struct job
     return NULL;
 }
 
-static const char *find_merge_obstacle(struct jobfile *jf, const struct plan_table *plan,
-                                       struct buffered_table *b)
+static const char *find_merge_obstacle(struct jobfile *jf, struct buffered_table *b)
 {
-    static const char *const checking[] = {"check", NULL};
     const struct jobtable *t = b->table;
 
-    if (has_word(plan->body, checking))
+    if (t->definition.clauses & DEF_CHECK)
         return "has a `check`";
-    for (int i = 0; i < plan->n_indexes; i++)
-        if (index_may_fail(&plan->indexes[i]))
+    for (const struct jobindex *x = jf->ddl.indexes; x < jf->ddl.indexes + jf->ddl.n_indexes; x++)
+        if (t == &jf->ddl.tables[x->table] && definition_may_fail(&x->definition))
             return "has an index on an expression";
     b->defaults = arena_zalloc(&jf->arena, (size_t)t->n_columns * sizeof *b->defaults);
     for (int i = 0; i < t->n_columns; i++) {
@@ -169,7 +153,7 @@ void write_back_find_rules(struct jobfile *jf, struct buffered_table *tables)
         *b = (struct buffered_table){
             .table = &jf->ddl.tables[i], .group = i, .seed = random_entropy_u64(), .new_rows = 1};
         b->obstacle = find_obstacle(&jf->plan->tables[i], b->table);
-        b->unmerged = b->obstacle == NULL ? find_merge_obstacle(jf, &jf->plan->tables[i], b) : NULL;
+        b->unmerged = b->obstacle == NULL ? find_merge_obstacle(jf, b) : NULL;
         b->merges = b->obstacle == NULL && b->unmerged == NULL;
         for (int k = 0; k < b->table->n_pk && b->obstacle == NULL; k++)
             b->key |= column_bit(b->table->pk[k]);

@@ -9,7 +9,7 @@
 #include "projections/views/view_tables.h"
 #include "projections/views/view_key_split.h"
 #include "runtime/db/db_query.h"
-#include "runtime/plan/plan_type_inference.h"
+#include "runtime/plan/plan_columns.h"
 
 static bool is_finished(const struct plan *p)
 {
@@ -40,9 +40,9 @@ static void set_type(struct plan *p, const struct jobtable *t, struct arena *a)
 
     for (const struct column *c = t->columns; c < t->columns + t->n_columns; c++)
         buf_printf(&body, "%s%s %s", body.n > 0 ? ", " : "", db_quoted(c->name, a), c->type_text);
-    p->tables[table].body = buf_cstr(&body);
-    (void)plan_row_type(p, table);
-    p->tables[table].body = "";
+    struct sql_definition d = definition_of_table(buf_cstr(&body), &p->arena);
+    if (p->tables[table].row == NULL)
+        p->tables[table].row = plan_type_of_definition(&d, t->name, &p->arena);
     buf_deinit(&body);
 }
 

@@ -142,8 +142,11 @@ int view_tables_compile(struct db *scratch, const struct plan *p, int table, str
     if (rc < 0)
         return rc;
     d->n_materialized++;
-    *t =
-        (struct jobtable){.name = source.name, .create = v->table->create, .bare = true, .view = v};
+    *t = (struct jobtable){.name = source.name,
+                           .create = v->table->create,
+                           .definition = v->table->definition,
+                           .bare = true,
+                           .view = v};
     set_columns(t, v, a);
     set_key(t, v);
     return check_key_users(p, table, t, a, e);

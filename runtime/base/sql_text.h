@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SQL as tokens, just enough to find types, conflict clauses and the ends of things; SQLite itself
-// is the parser. Comments and blanks are skipped. Nothing is copied: tokens point into the text.
+// SQL as tokens, for sql_definition.h and the parser of queries. Comments and blanks are skipped.
+// Nothing is copied: tokens point into the text.
 #ifndef LEAT_BASE_SQL_TEXT_H
 #define LEAT_BASE_SQL_TEXT_H
 

@@ -16,6 +16,7 @@
 
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
+#include "runtime/base/sql_definition.h"
 #include "runtime/plan/editions/edition_numbers.h"
 #include "runtime/plan/fn.h"
 #include "runtime/record/type.h"
@@ -363,7 +364,8 @@ struct plan_key_column {
 // A table, or a materialized view: a read-only table with a `select` and an empty `body`.
 struct plan_table {
     const char *name;
-    const char *body; // the text between the parentheses of CREATE TABLE
+    const char *body;                 // the text between the parentheses of CREATE TABLE
+    struct sql_definition definition; // `body`, parsed; set by plan_finish and in a stored plan
     int line;
     struct plan_index *indexes;
     int n_indexes;

@@ -79,6 +79,7 @@ static int fill_table(struct plan_reader *r, const struct value *from, void *ite
     t->aggregate = (int)json_get_int(from, "aggregate", -1, r->arena);
     if (t->name == NULL || t->body == NULL)
         return damaged("table", e);
+    t->definition = definition_of_table(t->body, r->arena);
     rc = list_of(r, from, &(struct plan_list){"indexes", sizeof(struct plan_index), fill_index},
                  &indexes, &t->n_indexes, e);
     t->indexes = indexes;

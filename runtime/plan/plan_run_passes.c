@@ -136,8 +136,10 @@ int plan_finish(struct plan *p, struct err *e)
 {
     int rc;
 
-    for (int i = 0; i < p->n_tables; i++)
-        p->tables[i].aggregate = -1;
+    for (struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
+        t->definition = definition_of_table(t->body, &p->arena);
+        t->aggregate = -1;
+    }
     plan_pass_table_sets(p);
     rc = plan_pass_view_sources(p, e);
     if (rc == 0)

@@ -13,29 +13,6 @@
 
 #include "runtime/plan/plan_names.h"
 
-#include <ctype.h>
-#include <strings.h>
-
-static bool word_at(const char *s, const char *word)
-{
-    size_t n = strlen(word);
-
-    return strncasecmp(s, word, n) == 0 && !isalnum((unsigned char)s[n]) && s[n] != '_';
-}
-
-// Errs on the side of yes: a yes costs a flush per record, a wrong no would blame the wrong one.
-static bool has_constraints(const char *body)
-{
-    bool start = true;
-
-    for (const char *s = body; *s != 0; s++) {
-        if (start && (word_at(s, "check") || word_at(s, "unique") || word_at(s, "references")))
-            return true;
-        start = !isalnum((unsigned char)*s) && *s != '_';
-    }
-    return false;
-}
-
 static void column_name(struct buf *b, struct bytes name)
 {
     buf_append_byte(b, '"');
@@ -126,6 +103,7 @@ static int check_names(const struct plan *p, const struct plan_node *n, struct e
 
 static int make_table(struct plan *p, const struct plan_node *agg, const struct plan_node *into)
 {
+    const char *body = body_of(p, agg);
     struct plan_table *grown;
 
     grown = arena_alloc(&p->arena, ((size_t)p->n_tables + 1) * sizeof *grown);
@@ -133,7 +111,8 @@ static int make_table(struct plan *p, const struct plan_node *agg, const struct 
         memcpy(grown, p->tables, (size_t)p->n_tables * sizeof *grown);
     grown[p->n_tables] = (struct plan_table){
         .name = into->into.name,
-        .body = body_of(p, agg),
+        .body = body,
+        .definition = definition_of_table(body, &p->arena),
         .line = into->line,
         .without_rowid = true,
         .generated = true,
@@ -181,7 +160,7 @@ static int fuse(struct plan *p, struct plan_node *agg, struct plan_node *into, s
             p->tables[into->into.table].name);
     t = &p->tables[into->into.table];
     t->aggregate = (int)(agg - p->nodes);
-    t->constrained = has_constraints(t->body);
+    t->constrained = t->definition.clauses & (DEF_CHECK | DEF_UNIQUE | DEF_REFERENCES);
     agg->aggregate.table = into->into.table;
     into->writes_rows = false;
     return 0;

@@ -217,6 +217,7 @@ static const struct jobtable *describe_table(struct row_compiler *c, const struc
                            .pk = stage->pk,
                            .n_pk = stage->n_pk,
                            .pk_names = arena_zalloc(c->arena, n * sizeof *t->pk_names)};
+    t->definition = definition_of_statement(t->create, c->arena);
     for (int i = 0; i < t->n_columns; i++) {
         t->columns[i] = describe_column(c, l, i);
         t->names[i] = t->columns[i].name;

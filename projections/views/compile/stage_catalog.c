@@ -86,6 +86,7 @@ static struct jobtable *describe_table(struct planner *p, const struct view_stag
                            .pk = s->pk,
                            .n_pk = s->n_pk,
                            .pk_names = arena_zalloc(p->arena, n * sizeof *t->pk_names)};
+    t->definition = definition_of_statement(t->create, p->arena);
     for (int i = 0; i < s->n_columns; i++) {
         t->columns[i] = describe_column(&s->columns[i]);
         t->names[i] = t->columns[i].name;
@@ -101,11 +102,14 @@ static struct jobtable *describe_table(struct planner *p, const struct view_stag
 
 static void record(struct planner *p, struct view_stage *stage, const struct row_facts *facts)
 {
-    for (int i = 0; i < stage->n_indexes; i++) // other programs could not check or copy the file
-        if (strcasestr(stage->indexes[i].create, "collate _leat_") != NULL ||
-            strcasestr(stage->indexes[i].create, "collate \"_leat_") != NULL)
+    for (int i = 0; i < stage->n_indexes; i++) {
+        struct sql_definition index = definition_of_statement(stage->indexes[i].create, p->arena);
+
+        // Other programs could not check or copy the file.
+        if (definition_uses(&index, DEF_USES_COLLATION, "_leat_decimal"))
             planner_refuse(p, "decimals of mixed scale cannot be indexed. Cast them, as in "
                               "cast(total as decimal(18,2))");
+    }
     stage->view = p->view->name;
     PLANNER_APPEND(p, p->out->stages, p->out->n_stages, stage);
     PLANNER_APPEND(p, p->ddl.tables, p->ddl.n_tables, *facts->table);

@@ -98,7 +98,7 @@ static bool has_blob_columns(const struct plan *p, struct arena *a)
     const struct postgres_target *target;
 
     for (int i = 0; i < p->n_tables; i++)
-        if (plan_table_has_blobs(&p->tables[i], a))
+        if (plan_table_has_blobs(&p->tables[i]))
             return true;
     for (int i = 0; (target = plan_postgres_target(p, i)) != NULL; i++)
         if (appends_blobs(target, a))

@@ -96,7 +96,7 @@ static bool follows_junction(const struct search *s, const struct plan_node *n)
 static bool is_key_column(const struct search *s, const struct field_use *use)
 {
     return use != NULL && use->role == ROLE_COLUMN && use->table >= 0 &&
-           plan_column_is_key(&s->plan->tables[use->table], use->name, s->arena);
+           plan_column_is_key(&s->plan->tables[use->table], use->name);
 }
 
 // Returns whether the job is surely mistaken if the table has never had the field. An output schema
@@ -112,7 +112,7 @@ static bool expects_value(const struct search *s, const struct lineage_used *x)
     if (use->table < 0)
         return !lineage_has_key(s->plan, x->node, use, s->arena);
     return !has_other_writer(s->plan, x->node, use->table) &&
-           !plan_column_fills_itself(&s->plan->tables[use->table], use->name, s->arena);
+           !plan_column_fills_itself(&s->plan->tables[use->table], use->name);
 }
 
 // A record that the lineage has lost, as in ctx.state, may be read by any name in a function.
@@ -325,11 +325,11 @@ static bool has_other_key(const struct search *s, const struct plan_table *copy)
     int n_foreign = 0; // the key columns of the copy that the table lacks
 
     for (size_t i = 0; copy->row != NULL && i < copy->row->n_fields; i++)
-        n_foreign += plan_column_is_key(copy, copy->row->fields[i].name, s->arena);
+        n_foreign += plan_column_is_key(copy, copy->row->fields[i].name);
     if (n_foreign == 0)
         return false;
     for (int i = 0; i < t->n_columns; i++) {
-        bool is_key = plan_column_is_key(copy, bytes_str(t->columns[i].name), s->arena);
+        bool is_key = plan_column_is_key(copy, bytes_str(t->columns[i].name));
 
         n_foreign -= is_key;
         differs = differs || is_key != (t->columns[i].key != 0);

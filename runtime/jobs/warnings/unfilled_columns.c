@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "projections/deploy/change_refusal.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -21,22 +20,12 @@ struct probe {
 // Returns a default that is a string, a number or a boolean, without quotes.
 static struct bytes default_of(const struct sketch_column *c, struct arena *a)
 {
-    struct buf text = BUF_EMPTY;
-    struct sql_lexer l;
-    struct sql_token t;
+    const struct definition_expr *x = c->definition->fallback;
+    struct sql_token t = x != NULL ? x->tokens[0] : (struct sql_token){0};
 
-    sql_lexer_init(&l, c->line);
-    do
-        t = sql_next(&l);
-    while (t.kind != SQL_END && t.kind != SQL_BAD && !sql_is(t, "default"));
-    t = sql_next(&l);
     if (t.kind == SQL_NUMBER || sql_is(t, "true") || sql_is(t, "false"))
         return t.text;
-    if (t.kind != SQL_STRING || t.text.p[0] != '\'')
-        return BYTES_NULL;
-    for (size_t i = 1; i + 1 < t.text.n; i += t.text.p[i] == '\'' ? 2 : 1)
-        buf_append_byte(&text, t.text.p[i]);
-    return text.n > 0 ? arena_move(a, &text) : BYTES_LIT("");
+    return t.kind == SQL_STRING && t.text.p[0] == '\'' ? bytes_str(sql_name(t, a)) : BYTES_NULL;
 }
 
 static bool is_default(const struct probe *p, const struct value *v)

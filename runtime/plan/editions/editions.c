@@ -157,7 +157,6 @@ static int line_of_sink_changes(const struct plan *p, enum language_rule rule)
 
 static int line_of_time_key(const struct plan *p, enum language_rule rule)
 {
-    struct arena a = {0};
     int line = 0;
 
     (void)rule;
@@ -168,11 +167,10 @@ static int line_of_time_key(const struct plan *p, enum language_rule rule)
             const struct type_field *f = &t->row->fields[k];
 
             if (f->type->kind == TYPE_TIME && f->type->scale == 0 && t->select == NULL &&
-                plan_column_is_key(t, f->name, &a))
+                plan_column_is_key(t, f->name))
                 line = t->line;
         }
     }
-    arena_deinit(&a);
     return line;
 }
 
@@ -391,7 +389,6 @@ static enum search_step step_to_computed_nil(const struct plan *p, struct plan_e
 // Without RULE_NULLS, a computed nil is omitted, which also gives a new row the default.
 static int line_of_required_default(const struct plan *p, enum language_rule rule)
 {
-    struct arena a = {0};
     int line = 0;
 
     (void)rule;
@@ -402,12 +399,11 @@ static int line_of_required_default(const struct plan *p, enum language_rule rul
 
         for (size_t i = 0; t != NULL && !t->generated && t->row != NULL && i < t->row->n_fields;
              i++)
-            if (plan_column_is_required(t, t->row->fields[i].name, &a) &&
-                plan_column_fills_itself(t, t->row->fields[i].name, &a) &&
+            if (plan_column_is_required(t, t->row->fields[i].name) &&
+                plan_column_fills_itself(t, t->row->fields[i].name) &&
                 plan_search_upstream(p, n, step_to_computed_nil, NULL) != NULL)
                 line = n->line;
     }
-    arena_deinit(&a);
     return line;
 }
 

@@ -43,7 +43,7 @@ static void reach_column(struct walk *w, int table, struct bytes column, bool ke
     const struct plan_table *t = &w->plan->tables[table];
 
     if (t->body == NULL || t->row == NULL || type_field(t->row, column) == NULL ||
-        plan_column_is_key(t, column, &w->arena) || plan_column_is_required(t, column, &w->arena)) {
+        plan_column_is_key(t, column) || plan_column_is_required(t, column)) {
         w->is_refused = true;
         return;
     }

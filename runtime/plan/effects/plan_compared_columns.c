@@ -103,8 +103,8 @@ static void search_table(struct comparing *c, int table)
     for (size_t i = 0; row != NULL && i < row->n_fields; i++) {
         enum type_kind kind = row->fields[i].type->kind;
 
-        c->is_verbatim = kind == TYPE_TEXT ||
-                         plan_column_is_key(&c->plan->tables[table], row->fields[i].name, c->arena);
+        c->is_verbatim =
+            kind == TYPE_TEXT || plan_column_is_key(&c->plan->tables[table], row->fields[i].name);
         if (kind == TYPE_TEXT || kind == TYPE_ANY)
             copied_columns_of_table((struct copy_search){c->plan, c->arena, note_stored, c, NULL},
                                     table, row->fields[i].name);

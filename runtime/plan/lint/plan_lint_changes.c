@@ -135,7 +135,7 @@ int changes_key_position(struct plan *p, const struct plan_node *changes, struct
     for (int i = 0; i < t->n_key; i++)
         if (bytes_eq_str(field, t->key[i].name))
             return i;
-    return t->select == NULL ? plan_column_key_position(t, field, &p->arena) : -1;
+    return t->select == NULL ? plan_column_key_position(t, field) : -1;
 }
 
 int changes_key_parts(struct plan *p, const struct plan_node *changes)
@@ -577,7 +577,7 @@ static bool has_same_key(struct plan *p, const struct plan_node *into,
     int n = 0;
 
     for (const struct type_field *f = copy->fields; f < copy->fields + copy->n_fields; f++) {
-        int part = plan_column_key_position(&p->tables[into->into.table], f->name, &p->arena);
+        int part = plan_column_key_position(&p->tables[into->into.table], f->name);
 
         if (part >= 0 && !gets_key_part(p, into, changes, f->name, part))
             return false;

@@ -276,8 +276,8 @@ static bool may_be_null_in_row(const struct column_search *s, const struct fn_nu
 
     if (t == NULL)
         return m->from_table == NULL;
-    return t->body != NULL && !plan_column_is_key(t, m->from, &s->plan->arena) &&
-           !plan_column_is_required(t, m->from, &s->plan->arena) &&
+    return t->body != NULL && !plan_column_is_key(t, m->from) &&
+           !plan_column_is_required(t, m->from) &&
            !(strcmp(t->name, s->fate.table) == 0 && bytes_eq(m->from, s->fate.column));
 }
 

@@ -56,7 +56,7 @@ static void add_primary_key(struct key_text *k, const struct plan_table *t)
     for (int i = 0; i < t->n_key; i++)
         buf_printf(&k->out, "%d=%s;", i, t->key[i].name);
     for (size_t i = 0; t->select == NULL && t->row != NULL && i < t->row->n_fields; i++) {
-        int position = plan_column_key_position(t, t->row->fields[i].name, &k->arena);
+        int position = plan_column_key_position(t, t->row->fields[i].name);
 
         if (position >= 0)
             buf_printf(&k->out, "%d=%.*s;", position, BYTES_FMT(t->row->fields[i].name));

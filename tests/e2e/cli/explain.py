@@ -46,6 +46,9 @@ class Trees(unittest.TestCase):
             table % "" + 'from "a" :into(t) t:changes():to "b"': [],
             table % " check (id > 0)" + 'from "a" :into(t)': ["merged-writes"],
             table % ", n integer as (id + 1)" + 'from "a" :into(t)': ["merged-writes"],
+            table % ", randomness text default 'current_(1)'" + 'from "a" :into(t)': [],
+            'from "a" :into(table "t" "id integer primary key, likes integer"'
+            ' { index = { "likes" } })': [],
             table % " unique" + 'from "a" :into(t)': ["write-back"],
             table % " check (id > 0)" + 'from "a" :into(t) t:changes():to "b"': ["write-back"],
             'from "a" { time = function(v) return v.at end } :to "b"': ["decode-ahead"],

@@ -60,6 +60,15 @@ class Tables(Case):
         self.save(2, ROWS % '{ index = { "k" } }')
         self.assertIsNone(self.tables(code=4)["rows"]["explanation"])
 
+    def test_a_column_whose_default_is_the_word_random_is_compared(self):
+        body = """from "in" :into(table "rows" [[ i integer primary key,
+                                                  k text default 'random' ]])"""
+        self.start(body)
+        self.send(1, 2)
+        self.edit_old_version("update rows set k = 'b' where i = 2")
+        self.save(2, body)
+        self.assertEqual(self.tables(code=4)["rows"]["changed"], 1)
+
     def test_an_earlier_change_of_a_field_named_index_explains_a_difference(self):
         body = """local rows = table "rows" "i integer primary key, n integer"
             from "in" :select { "i", index = "i * %d" } :into(rows, { i = "i", n = "index" })"""

@@ -5,7 +5,8 @@ import re
 
 WORDS = ["december", "schema", "require", "avro", "blob", "package", "emit", "key", "db", "bytes"]
 WORDS += ["ctx.db.orders", "ctx:emit", "sql", "1000", "86400", "protobuf", "changes", "timer"]
-ENDINGS = ("_keyword", "_decade", "_package", "_emitted", "_schema", "_db", "_blobs", "_sql")
+ENDINGS = ("_keyword", "_decade", "_package", "_emitted", "_schema", "_db", "_blobs", "_sql",
+           "_followers", "_supper", "_randomness", "_preferences")
 _RENAMED = re.compile(rf"(?<![a-z0-9])([a-z][a-z]\d+|g)(?:{'|'.join(ENDINGS)})")
 _STRING = re.compile(r"""(\[=\[.*?\]=\]|\[\[.*?\]\]|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')""")
 _SQL_WORD = re.compile(r"\b(primary key|text|integer|real|json|time|decimal|blob|select|from|join"

@@ -95,7 +95,7 @@ static int match_table(const struct horizons *z, const struct pending_handover_c
         n_common++;
         if (process_timers_change_table(n, x->name) ||
             !process_timers_ignore(n, bytes_str(k->name)) ||
-            plan_column_is_key(x, bytes_str(k->name), &a))
+            plan_column_is_key(x, bytes_str(k->name)))
             compared[n_compared++] = k->name;
     }
     bool gains = n_common < is->n_columns, loses = n_common < was->n_columns;
