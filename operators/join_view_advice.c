@@ -5,7 +5,7 @@
 // are plain fields, and the destination of the stream.
 #include "operators/join.h"
 
-#include "runtime/base/sql_text.h"
+#include "runtime/expr/expr.h"
 #include "runtime/plan/plan_passes.h"
 
 struct advice {
@@ -37,19 +37,17 @@ static const char *as_identifier(struct plan *p, const char *name)
 static const char *column_of(const struct advice *v, const struct plan_expr *x)
 {
     struct arena *a = &v->plan->arena;
-    struct sql_lexer l;
+    struct bytes last;
 
     if (x->text == NULL || strcmp(x->text, "$key") == 0)
         return x->text != NULL ? arena_printf(a, "%s.%s", v->left, v->key) : NULL;
-    sql_lexer_init(&l, bytes_str(x->text));
-    struct sql_token first = sql_next(&l), dot = sql_next(&l), second = sql_next(&l);
-    if (first.kind == SQL_WORD && dot.kind == SQL_END)
-        return bytes_eq(first.text, v->join->as)
-                   ? NULL
-                   : arena_printf(a, "%s.%.*s", v->left, BYTES_FMT(first.text));
-    if (bytes_eq(first.text, v->join->as) && sql_is_punct(dot, '.') && second.kind == SQL_WORD &&
-        sql_next(&l).kind == SQL_END)
-        return arena_printf(a, "%s.%.*s", v->right, BYTES_FMT(second.text));
+    if (x->compiled == NULL || !expr_is_path(x->compiled, &last))
+        return NULL;
+    struct bytes path = expr_path(x->compiled, 0), as = v->join->as;
+    if (bytes_eq(path, last) && !bytes_eq(path, as))
+        return arena_printf(a, "%s.%.*s", v->left, BYTES_FMT(last));
+    if (bytes_eq_str(path, arena_printf(a, "%.*s.%.*s", BYTES_FMT(as), BYTES_FMT(last))))
+        return arena_printf(a, "%s.%.*s", v->right, BYTES_FMT(last));
     return NULL;
 }
 

@@ -28,7 +28,7 @@
 #include "projections/tables/deferred_indexes.h"
 #include "projections/tables/expire.h"
 #include "projections/tables/history.h"
-#include "projections/sql/wide_decimal.h"
+#include "projections/sql/sql_types.h"
 #include "projections/tables/hook.h"
 #include "projections/jobfile_internal.h"
 #include "projections/page_size.h"
@@ -400,7 +400,7 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
     rc = db_open(&jf->db, o->path, &d, e);
     if (rc < 0)
         return jf_busy(jf, rc, e);
-    rc = wide_functions_install(jf->db, e);
+    rc = sql_functions_install(jf->db, e);
     if (rc == 0)
         rc = sum_range_install(jf->db, e);
     if (rc == 0)
@@ -464,7 +464,7 @@ int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *
         jf->db = db;
         jf->path = arena_strdup(&jf->arena, path);
         jf->in_step = true;
-        rc = wide_functions_install(db, e);
+        rc = sql_functions_install(db, e);
     }
     if (rc == 0)
         rc = sum_range_install(db, e);

@@ -1,37 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The dependencies of views in a plan summary. A stored plan is not compiled, so a view counts as
-// reading every table or view whose name its SQL has in a place where a table can be named.
+// The dependencies of views in a plan summary.
 #include "projections/deploy/sketch.h"
 
-#include <string.h>
 #include <strings.h>
 
 #include "runtime/base/sql_text.h"
+#include "runtime/plan/sql/sql_outline.h"
 #include "runtime/record/json_get.h"
 
-static bool names_table(const char *sql, const char *table, struct arena *a)
-{
-    struct sql_token t, before = {0};
-    struct sql_lexer l;
-
-    sql_lexer_init(&l, bytes_str(sql));
-    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
-        bool may_be_table = sql_is(before, "from") || sql_is(before, "join") ||
-                            sql_is(before, "in") || sql_is_punct(before, ',') ||
-                            sql_is_punct(before, '(') || sql_is_punct(before, '.');
-
-        if (may_be_table && (t.kind == SQL_WORD || t.kind == SQL_NAME) &&
-            strcasecmp(sql_name(t, a), table) == 0)
-            return true;
-    }
-    return false;
-}
-
-// A plain or a materialized view, and whether the view in question reads it.
+// A plain or a materialized view.
 struct relation {
     const char *name, *sql;
-    bool reached;
 };
 
 struct relations {
@@ -53,55 +33,36 @@ static struct relations relations_of(const struct sketch *o, struct arena *a)
                                          .sql = json_get_text(&item, "sql", "", a)};
     for (int i = 0; i < o->n_tables; i++)
         if (o->tables[i].select != NULL)
-            r.all[r.n++] = (struct relation){o->tables[i].name, o->tables[i].select, false};
+            r.all[r.n++] = (struct relation){o->tables[i].name, o->tables[i].select};
     return r;
 }
 
-static void reach(struct relations *r, const char *sql, struct arena *a)
+static const char *select_of(const void *relations, const char *name)
 {
-    for (struct relation *x = r->all; x < r->all + r->n; x++)
-        if (!x->reached && names_table(sql, x->name, a)) {
-            x->reached = true;
-            reach(r, x->sql, a);
-        }
+    const struct relations *r = relations;
+
+    for (const struct relation *x = r->all; x < r->all + r->n; x++)
+        if (strcasecmp(x->name, name) == 0)
+            return x->sql;
+    return NULL;
 }
 
 bool *sketch_view_reads(const struct sketch *o, const struct sketch_table *view, struct arena *a)
 {
     bool *reads = arena_zalloc(a, (size_t)o->n_tables + 1);
     struct relations r = relations_of(o, a);
+    struct sql_tables found = sql_tables_read(bytes_str(view->select), select_of, &r, a);
 
-    reach(&r, view->select, a);
-    for (int i = 0; i < o->n_tables; i++) {
-        reads[i] = names_table(view->select, o->tables[i].name, a);
-        for (size_t k = 0; k < r.n && !reads[i]; k++)
-            reads[i] = r.all[k].reached && names_table(r.all[k].sql, o->tables[i].name, a);
-    }
+    for (int i = 0; i < o->n_tables; i++)
+        reads[i] = sql_tables_include(&found, o->tables[i].name);
     return reads;
-}
-
-// Compares SQL without its comments and layout.
-static bool same_tokens(const char *x, const char *y)
-{
-    struct sql_lexer l, m;
-
-    sql_lexer_init(&l, bytes_str(x));
-    sql_lexer_init(&m, bytes_str(y));
-    for (;;) {
-        struct sql_token s = sql_next(&l), t = sql_next(&m);
-
-        if (s.kind == SQL_END || s.kind == SQL_BAD || s.kind != t.kind)
-            return s.kind == t.kind;
-        if (!bytes_eq(s.text, t.text))
-            return false;
-    }
 }
 
 bool sketch_views_alike(const struct sketch_table *x, const struct sketch_table *y, struct arena *a)
 {
     struct value x_key = json_get(&x->config, "key", a), y_key = json_get(&y->config, "key", a);
 
-    return same_tokens(x->select, y->select) &&
+    return sql_same_tokens(x->select, y->select) &&
            ((value_is_nil(&x_key) && value_is_nil(&y_key)) || value_eq(&x_key, &y_key, a));
 }
 
@@ -113,13 +74,11 @@ bool sketch_view_changed(const struct sketch *other, const struct sketch *own,
 
     if (twin == NULL || !sketch_views_alike(twin, view, a))
         return true;
-    reach(&mine, view->select, a);
+    struct sql_tables reads = sql_tables_read(bytes_str(view->select), select_of, &mine, a);
     for (const struct relation *x = mine.all; x < mine.all + mine.n; x++) {
-        bool same = !x->reached;
+        const char *sql = select_of(&theirs, x->name);
 
-        for (const struct relation *y = theirs.all; y < theirs.all + theirs.n && !same; y++)
-            same = strcmp(x->name, y->name) == 0 && same_tokens(x->sql, y->sql);
-        if (!same)
+        if (sql_tables_include(&reads, x->name) && (sql == NULL || !sql_same_tokens(x->sql, sql)))
             return true;
     }
     return false;

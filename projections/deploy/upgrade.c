@@ -272,9 +272,10 @@ static int drop_old(struct jobfile *jf, const char *type, struct err *e)
 
     for (; rc == 1; rc = db_next(s, e)) {
         bool kept = false;
-        for (int i = 0; i < (views ? jf->ddl.n_views : jf->ddl.n_indexes) && !kept; i++)
-            kept = bytes_eq_str(db_column_text(s, 1),
-                                views ? jf->ddl.views[i].create : jf->ddl.indexes[i].create);
+        for (int i = 0; i < (views ? jf->ddl.n_views : jf->ddl.n_indexes) && !kept; i++) {
+            const char *create = views ? jf->ddl.views[i].create : jf->ddl.indexes[i].create;
+            kept = create != NULL && bytes_eq_str(db_column_text(s, 1), create);
+        }
         if (kept)
             continue;
         buf_printf(&drops, "DROP %s ", type);
@@ -301,7 +302,8 @@ static int make_views(struct jobfile *jf, struct err *e)
     int rc = 0;
 
     for (int i = 0; i < jf->ddl.n_views && rc == 0; i++)
-        rc = make_new(jf, jf->ddl.views[i].name, jf->ddl.views[i].create, e);
+        if (jf->ddl.views[i].create != NULL)
+            rc = make_new(jf, jf->ddl.views[i].name, jf->ddl.views[i].create, e);
     return rc;
 }
 

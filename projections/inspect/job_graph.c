@@ -7,7 +7,7 @@
 
 #include <strings.h>
 
-#include "runtime/base/sql_text.h"
+#include "runtime/plan/sql/sql_outline.h"
 #include "runtime/record/json_put.h"
 
 struct edge {
@@ -79,46 +79,15 @@ static void add_dependency(struct graph *g, int from, int to)
         append_edge(g, from, to, plan_port_names[OUT_MAIN]);
 }
 
-static bool ends_from_clause(struct sql_token t)
-{
-    static const char *const words[] = {"select", "values", "where", "group",
-                                        "having", "window", "order", "limit"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (sql_is(t, words[i]))
-            return true;
-    return false;
-}
-
-// Connects a view to each table and view that one of its FROM clauses names.
+// Connects a view to each table and view that it reads directly.
 static void connect_view(struct graph *g, int view, const char *sql)
 {
-    uint64_t in_from = 0; // a stack with one bit for each open parenthesis
-    bool at_name = false;
-    struct sql_lexer l;
-    struct sql_token t;
+    struct sql_tables reads = sql_tables_read(bytes_str(sql), NULL, NULL, g->arena);
 
-    sql_lexer_init(&l, bytes_str(sql));
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD) {
-        if (at_name && (t.kind == SQL_WORD || t.kind == SQL_NAME)) {
-            const char *name = sql_name(t, g->arena);
-
-            for (int v = g->first_table; v < g->n; v++)
-                if (strcasecmp(relation_name(g, v), name) == 0)
-                    add_dependency(g, v, view);
-        }
-        if (sql_is_punct(t, '(')) {
-            in_from = in_from << 1 | at_name;
-            continue;
-        }
-        if (sql_is_punct(t, ')'))
-            in_from >>= 1;
-        else if (sql_is(t, "from"))
-            in_from |= 1;
-        else if (ends_from_clause(t))
-            in_from &= ~(uint64_t)1;
-        at_name = sql_is(t, "from") || sql_is(t, "join") || (sql_is_punct(t, ',') && (in_from & 1));
-    }
+    for (const struct sql_table_use *use = reads.uses; use < reads.uses + reads.n; use++)
+        for (int v = g->first_table; v < g->n && !use->is_shadowed; v++)
+            if (strcasecmp(relation_name(g, v), use->name) == 0)
+                add_dependency(g, v, view);
 }
 
 static void connect_operator(struct graph *g, int i)

@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "projections/tables/history.h"
-#include "projections/sql/sql_types.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/sql_text.h"
@@ -199,51 +198,23 @@ int time_travel_digest(struct replay_file *f, const struct jobtable *t,
     return rc;
 }
 
-static bool record_read(void *ctx, const struct db_access *a)
-{
-    struct read_set *r = ctx;
-    const struct jobtable *read = ddl_readable(r->ddl, a->table);
-
-    r->other = r->other || strncasecmp(a->table, "_leat_", 6) == 0;
-    for (int i = 0; i < r->ddl->n_tables && read != NULL; i++) {
-        const struct jobtable *t = &r->ddl->tables[i];
-
-        r->tables[i] = r->tables[i] || read == t || read == t->history;
-        r->other = r->other || read == t->history;
-    }
-    return a->kind == DB_ACCESS_READ;
-}
-
-// Detects USING and NATURAL joins, whose column reads SQLite does not report to an authorizer.
-static bool joins_by_name(const char *sql)
-{
-    struct sql_lexer l;
-    struct sql_token t;
-
-    sql_lexer_init(&l, bytes_str(sql));
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD)
-        if (sql_is(t, "using") || sql_is(t, "natural"))
-            return true;
-    return false;
-}
-
 void read_set_find(struct replay_file *f, const char *sql, struct read_set *out)
 {
-    struct db_policy policy = {.may = record_read, .ctx = out};
-    struct db_stmt *s = NULL;
-    bool all = sql == NULL || sql_functions_install(f->db, NULL) != 0;
+    struct sql_tables reads = {.is_all = true};
 
-    *out = (struct read_set){.ddl = &f->ddl,
-                             .tables = arena_zalloc(&f->arena, (size_t)f->ddl.n_tables + 1)};
-    db_set_policy(f->db, &policy);
-    all = all || db_prepare(f->db, sql, &s, NULL) != 0 || joins_by_name(sql);
-    db_stmt_free(s);
-    db_set_policy(f->db, NULL);
-    for (int i = 0; i < f->ddl.n_views && !all; i++)
-        all = joins_by_name(f->ddl.views[i].sql);
-    for (int i = 0; i < f->ddl.n_tables && all; i++)
-        out->tables[i] = true;
-    out->is_unknown = all;
+    if (sql != NULL)
+        reads = ddl_tables_read(&f->ddl, bytes_str(sql), &f->arena);
+    *out = (struct read_set){.tables = arena_zalloc(&f->arena, (size_t)f->ddl.n_tables + 1),
+                             .is_unknown = reads.is_all};
+    for (int i = 0; i < f->ddl.n_tables; i++) {
+        const struct jobtable *t = &f->ddl.tables[i];
+
+        out->tables[i] = jobtable_is_read(t, &reads);
+        out->other |=
+            !reads.is_all && t->history != NULL && sql_tables_include(&reads, t->history->name);
+    }
+    for (int i = 0; i < reads.n; i++)
+        out->other |= strncasecmp(reads.uses[i].name, "_leat_", 6) == 0;
 }
 
 // Returns 1 if the table's history still has all row versions of event time `at`, else 0.

@@ -41,13 +41,12 @@ int time_travel_digest(struct replay_file *f, const struct jobtable *t,
 
 // The tables that a statement reads.
 struct read_set {
-    const struct ddl *ddl;
     bool *tables;    // for each table: the statement reads it or its history
     bool other;      // the statement reads a history table or a system table
     bool is_unknown; // all tables are marked, and `other` may be wrongly false
 };
 
-// Finds the tables that `sql` reads. A NULL or invalid statement counts as reading all of them.
+// Finds the tables that `sql` reads. NULL counts as reading all of them.
 void read_set_find(struct replay_file *f, const char *sql, struct read_set *out);
 // Replaces the rows of the tables in `r` with their versions at event time `at`, and returns 1.
 // Returns 0 and changes nothing unless all have a history that reaches back that far.

@@ -39,9 +39,12 @@ static struct db_limits limits_for(const struct ddl *d, struct bytes sql)
             continue;
         const char *name = sql_name(t, &a);
         has_pattern |= strcasecmp(name, "like") == 0 || strcasecmp(name, "glob") == 0;
-        for (int i = 0; i < d->n_views; i++)
-            has_view |= strcasecmp(name, d->views[i].name) == 0;
     }
+    struct sql_tables reads = {0};
+    if (d->n_views > 0)
+        reads = sql_tables_read(sql, NULL, NULL, &a);
+    for (int i = 0; i < reads.n; i++)
+        has_view |= ddl_view(d, reads.uses[i].name) != NULL;
     arena_deinit(&a);
     has_pattern |= t.kind == SQL_BAD;
     return (struct db_limits){.value_bytes =

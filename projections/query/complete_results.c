@@ -3,32 +3,17 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/plan/sql/sql_outline.h"
 
-// Tests whether the outermost select ends with LIMIT N, LIMIT N OFFSET x or LIMIT x, N. It reads
-// tokens, because a recursive statement has no tree.
+// Tests whether the outermost select ends with LIMIT N, LIMIT N OFFSET x or LIMIT x, N.
 static bool has_literal_limit(struct bytes sql)
 {
-    struct sql_token t, before = {.kind = SQL_END};
-    struct sql_lexer l;
-    bool in_limit = false, is_literal = false;
-    int depth = 0;
+    struct arena a = {0};
+    bool has = sql_outline(sql, &a).has_literal_limit;
 
-    sql_lexer_init(&l, sql);
-    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
-        bool is_parameter = before.kind == SQL_PUNCT && strchr(":@$", before.text.p[0]) != NULL;
-        bool is_outer = depth == 0 && !is_parameter;
-
-        if (is_outer && (sql_is(t, "limit") || (in_limit && sql_is_punct(t, ','))))
-            in_limit = is_literal = true;
-        else if (is_outer && in_limit && sql_is(t, "offset"))
-            break;
-        else if (t.kind != SQL_NUMBER && (t.kind != SQL_PUNCT || !strchr("();", t.text.p[0])))
-            is_literal = false;
-        depth += sql_is_punct(t, '(') - sql_is_punct(t, ')');
-    }
-    return is_literal;
+    arena_deinit(&a);
+    return has;
 }
 
 // Tests whether the query itself says which rows a response has.

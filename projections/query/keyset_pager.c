@@ -70,23 +70,17 @@ bool pager_binds_param(const struct query_request *q, const char *name)
 static const char *wrap(const struct question *asked, const struct page_order *order,
                         struct arena *a)
 {
-    const uint8_t *end = asked->sql.p;
+    struct bytes select = sql_without_end(asked->sql);
     struct buf sql = BUF_EMPTY;
-    struct sql_lexer l;
-    struct sql_token t;
     bool is_mixed = false;
 
-    sql_lexer_init(&l, asked->sql);
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD && !sql_is_punct(t, ';'))
-        end = t.text.p + t.text.n;
     for (int i = 0; i < db_column_count(asked->s); i++)
         buf_printf(&sql, "%sc%d", i == 0 ? "WITH _leat_page (" : ", ", i);
     for (int i = 0; i < order->n; i++)
         is_mixed = is_mixed || order->terms[i].is_mixed;
     // OFFSET keeps the conditions outside, where they see the values that the cursor was made from.
     buf_printf(&sql, ") AS (%s%.*s%s) SELECT * FROM _leat_page", is_mixed ? "SELECT * FROM (" : "",
-               (int)(end - asked->sql.p), (const char *)asked->sql.p,
-               is_mixed ? ") LIMIT -1 OFFSET 0" : "");
+               BYTES_FMT(select), is_mixed ? ") LIMIT -1 OFFSET 0" : "");
     return arena_move_str(a, &sql);
 }
 

@@ -7,6 +7,7 @@
 // In memory (tests) there is one connection: the reader borrows the store's, between steps, with
 // the same policy.
 #include <string.h>
+#include <strings.h>
 
 #include "projections/domains/result_schemas.h"
 #include "projections/query/keyset_pager.h"
@@ -19,37 +20,55 @@
 #include "projections/query/repeated_rows.h"
 #include "projections/query/result_bounds.h"
 #include "projections/tables/rows.h"
-#include "projections/sql/sql_types.h"
+#include "projections/sql/sql_prepare.h"
+#include "projections/sql/sql_tree.h"
 #include "projections/upgrade/sqlite_repair.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/base/time_limit.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_query_routing.h"
 
-// Tests whether each use of the column in `merge` has a COLLATE. A `*` is a use without one.
-static bool collates(const char *merge, const char *column, struct arena *a)
+struct bare_use {
+    const char *column;
+    bool is_found;
+};
+
+static bool is_merge_input(const struct sql_from *f)
 {
-    struct sql_token t, before = {0};
-    struct sql_lexer lexer;
+    return f->name != NULL && strcasecmp(f->name, "rows") == 0;
+}
 
-    sql_lexer_init(&lexer, bytes_str(merge));
-    for (; (t = sql_next(&lexer)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
-        struct sql_lexer ahead = lexer;
-        struct sql_token next = sql_next(&ahead);
+static bool is_in_merge(struct sql_visitor *v, struct sql_from *f)
+{
+    (void)v;
+    return !is_merge_input(f);
+}
 
-        if (sql_is_punct(t, '*') && (sql_is(next, "from") || sql_is_punct(next, ',')))
-            return false;
-        if ((t.kind == SQL_WORD || t.kind == SQL_NAME) && !sql_is(before, "as") &&
-            strcasecmp(sql_name(t, a), column) == 0 && !sql_is(next, "collate"))
-            return false;
-    }
-    return true;
+static bool find_bare_use(struct sql_visitor *v, struct sql_expr *x)
+{
+    struct bare_use *use = v->ctx;
+
+    use->is_found |=
+        x->kind == EXPR_COLUMN && is_merge_input(x->from) && strcasecmp(x->op, use->column) == 0;
+    return x->kind != EXPR_COLLATE || x->args[0]->kind != EXPR_COLUMN;
+}
+
+// Tests whether each use of the column in the query's `merge` has a COLLATE.
+static bool collates(struct reader *r, const struct plan_query *q, const char *column,
+                     struct arena *a)
+{
+    struct sql_request request = {.db = r->db, .ddl = r->ddl, .sql = sql_of_merge(q, a)};
+    struct sql_select *both = sql_tree_parse_recursive(&request, a);
+    struct bare_use use = {.column = column, .is_found = both == NULL};
+
+    if (both != NULL)
+        sql_walk_select(&(struct sql_visitor){find_bare_use, is_in_merge, .ctx = &use}, both);
+    return !use.is_found;
 }
 
 // Returns the collations of the columns for a merge. Where 0.2.0 may run another shard, whose part
@@ -76,7 +95,7 @@ static const enum part_collation *result_collations(struct reader *r, const stru
         if (is_exact)
             out[i] = written;
         else if (written != out[i] && c->out->warning == NULL && q->named != NULL &&
-                 q->named->merge != NULL && !collates(q->named->merge, asked->names[i], a))
+                 q->named->merge != NULL && !collates(r, q->named, asked->names[i], a))
             c->out->warning = arena_printf(
                 a, "before edition 4, the collation of %s is lost: `collate` each use in merge",
                 asked->names[i]);

@@ -2,7 +2,6 @@
 //
 // The authorizer for queries: allows reading the job's tables and views, and the system tables.
 #include <string.h>
-#include <strings.h>
 
 #include "projections/jobfile_internal.h"
 
@@ -14,10 +13,6 @@ bool query_may(void *ctx, const struct db_access *a)
         return false;
     if (strcmp(a->table, "_leat_journal") == 0) // the job's code and parameters may hold secrets
         return strcmp(a->column, "content") != 0;
-    if (strncmp(a->table, "_leat_", 6) == 0 || ddl_readable(d, a->table) != NULL)
-        return true;
-    for (int i = 0; i < d->n_views; i++)
-        if (strcasecmp(d->views[i].name, a->table) == 0)
-            return true;
-    return false;
+    return strncmp(a->table, "_leat_", 6) == 0 || ddl_readable(d, a->table) != NULL ||
+           ddl_view(d, a->table) != NULL;
 }

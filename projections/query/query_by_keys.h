@@ -10,9 +10,9 @@
 // The parts of: SELECT ... FROM view [[AS] alias] [WHERE ...] [ORDER BY ...] [LIMIT ...]
 struct selection {
     const struct jobtable *table;     // the view as it is stored
-    struct bytes head;                // the text before FROM
-    struct bytes alias;               // the alias, or else the view's name
-    struct bytes where, order, limit; // each with its keyword; empty if absent
+    struct bytes results;             // the text between SELECT and FROM
+    const char *alias;                // the alias, or else the view's name, in quotes
+    struct bytes where, order, limit; // each without its keywords; empty if absent
     int64_t rows_max;                 // the limit if it is an integer literal; otherwise 0
 };
 

@@ -41,25 +41,30 @@ static const char *allowed(const char *refused)
 // Returns SQLite's way to write the first construct of PostgreSQL in `sql`, or NULL.
 static const char *dialect_hint(struct bytes sql)
 {
-    struct sql_token before = {0}, t;
-    struct sql_lexer l;
+    static const struct {
+        const char *token, *next, *hint;
+    } all[] = {
+        {"now", "(", "for now(), write datetime('now') or datetime('now', '-1 day')"},
+        {"date_trunc", "(",
+         "for date_trunc, write date(at), date(at, 'start of month'), or "
+         "at / 3600000 * 3600000 for the hour"},
+        {"ilike", NULL, "for ilike, write like, which ignores case"},
+        {":", ":", "for x::type, write cast(x as type)"},
+        {"distinct", "on",
+         "for distinct on, select row_number() over (partition by ... order by ...) in "
+         "a subquery, and keep the rows where it is 1"},
+    };
+    const char *hint = NULL;
 
-    sql_lexer_init(&l, sql);
-    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
-        if (sql_is(before, "now") && sql_is_punct(t, '('))
-            return "for now(), write datetime('now') or datetime('now', '-1 day')";
-        if (sql_is(before, "date_trunc") && sql_is_punct(t, '('))
-            return "for date_trunc, write date(at), date(at, 'start of month'), or "
-                   "at / 3600000 * 3600000 for the hour";
-        if (sql_is(t, "ilike"))
-            return "for ilike, write like, which ignores case";
-        if (sql_is_punct(before, ':') && sql_is_punct(t, ':'))
-            return "for x::type, write cast(x as type)";
-        if (sql_is(before, "distinct") && sql_is(t, "on"))
-            return "for distinct on, select row_number() over (partition by ... order by ...) in "
-                   "a subquery, and keep the rows where it is 1";
+    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+        const uint8_t *end = sql_after(sql, all[i].token, all[i].next);
+
+        if (end != NULL) {
+            hint = all[i].hint;
+            sql.n = (size_t)(end - sql.p); // only an earlier construct can replace this one
+        }
     }
-    return NULL;
+    return hint;
 }
 
 void query_error_explain(const struct ddl *d, struct bytes sql, struct err *e)

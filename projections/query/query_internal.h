@@ -32,11 +32,8 @@ struct reader {
     struct plan *stored; // the plan, when it was read from the file: its tables and queries
     struct db *db;
     bool borrowed;
-    bool awaits_repair;    // another SQLite may have computed the file's views and indexes
-    bool read_partitioned; // the authorizer has seen a table that shards do not hold whole
-    uint64_t reads;        // what the authorizer has seen, as in question.reads
-    uint64_t may_read;     // bits as in question.reads, for names that may be those of CTEs
-    const char *path;      // the file, if the reader has the plan of a job in this process
+    bool awaits_repair; // another SQLite may have computed the file's views and indexes
+    const char *path;   // the file, if the reader has the plan of a job in this process
     const struct view_key_set *key_set; // the keys that VIEW_KEY_FUNCTION returns, or NULL
     struct bytes pinned; // the position of the commit that all runs see; BYTES_NULL: the newest
     struct arena pin_arena;

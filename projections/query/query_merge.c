@@ -237,7 +237,7 @@ static struct query_request merge_request(const struct query_request *q,
     r.n_params = 0;
     for (size_t i = 0; i < q->n_params; i++) {
         // A named query keeps them all, since a column's time zone may be a parameter.
-        if (named == NULL && !query_uses_param(r.sql, q->names[i]))
+        if (named == NULL && !sql_has_parameter(r.sql, q->names[i]))
             continue;
         names[r.n_params] = q->names[i];
         texts[r.n_params++] = q->texts[i];

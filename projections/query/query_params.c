@@ -96,21 +96,6 @@ static void bind_guessed(struct db_stmt *s, int i, struct bytes text)
         db_bind_text(s, i, text);
 }
 
-bool query_uses_param(struct bytes sql, struct bytes name)
-{
-    struct sql_lexer l;
-    struct sql_token t;
-    bool follows_sign = false;
-
-    sql_lexer_init(&l, sql);
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD) {
-        if (follows_sign && bytes_eq(t.text, name))
-            return true;
-        follows_sign = sql_is_punct(t, ':') || sql_is_punct(t, '@') || sql_is_punct(t, '$');
-    }
-    return false;
-}
-
 static const struct plan_param *declared(const struct plan_query *q, struct bytes name)
 {
     for (int i = 0; i < q->n_params; i++)
@@ -151,7 +136,7 @@ static int check_names(const struct query_request *q, struct db_stmt *s, struct 
 {
     for (size_t i = 0; i < q->n_params; i++) {
         bool known = q->named != NULL ? declared(q->named, q->names[i]) != NULL
-                                      : query_uses_param(q->merge, q->names[i]);
+                                      : sql_has_parameter(q->merge, q->names[i]);
         for (int k = 1; k <= db_bind_count(s) && !known && q->named == NULL; k++) {
             const char *name = db_bind_name(s, k);
             known = name != NULL && bytes_eq_str(q->names[i], name + 1);

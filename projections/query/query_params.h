@@ -10,8 +10,6 @@
 
 // Returns a declared parameter's type without "?" and default: "text?" gives "text".
 struct bytes query_param_type(const struct plan_param *p);
-// Returns whether the statement has a parameter of this name.
-bool query_uses_param(struct bytes sql, struct bytes name);
 // Returns LEAT_ELOAD if the statement has a parameter that the query does not declare.
 int query_check_declared(const struct plan_query *q, struct db_stmt *s, struct err *e) LEAT_CHECKED;
 // Binds all parameters. LEAT_EINVAL names the one that is missing, unknown or of the wrong type.

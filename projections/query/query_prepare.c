@@ -9,6 +9,7 @@
 #include "projections/jobfile_internal.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_prepare.h"
+#include "projections/sql/stored_views.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/base/err_tag.h"
 
@@ -20,27 +21,20 @@ uint64_t query_read_bit(const struct ddl *d, const char *table)
     return QUERY_READS_OTHER;
 }
 
-static bool may_read(void *ctx, const struct db_access *a)
+static struct db_policy policy_of(const struct reader *r)
 {
-    struct reader *r = ctx;
-
-    if (a->may_be_cte) {
-        r->may_read |= query_read_bit(r->ddl, a->table);
-        return true;
-    }
-    r->read_partitioned |= query_tables_is_partitioned(r->ddl, r->plan, a->table);
-    r->reads |= query_read_bit(r->ddl, a->table);
-    return query_may((void *)(uintptr_t)r->ddl, a);
+    return (struct db_policy){.may = query_may, .ctx = (void *)(uintptr_t)r->ddl};
 }
 
 int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, struct err *e)
 {
-    struct db_policy policy = {.may = may_read, .ctx = r};
+    struct db_policy policy = policy_of(r);
     int rc;
     struct arena a = {0};
 
     db_set_policy(r->db, &policy);
-    rc = db_prepare_bytes(r->db, sql_fence(sql, false, &a), out, e);
+    rc =
+        db_prepare_bytes(r->db, stored_views_supply(r->ddl, sql_fence(sql, false, &a), &a), out, e);
     arena_deinit(&a);
     // On a hardened connection a policy always stands: ours is lifted for our own statements only.
     if (r->borrowed)
@@ -53,15 +47,27 @@ int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, str
     return rc;
 }
 
+static void note_reads(const struct reader *r, const struct sql_tables *t, struct question *out)
+{
+    for (const struct sql_table_use *use = t->uses; use < t->uses + t->n; use++) {
+        if (use->is_shadowed)
+            continue;
+        out->partitioned |= query_tables_is_partitioned(r->ddl, r->plan, use->name);
+        out->reads |= query_read_bit(r->ddl, use->name);
+    }
+    for (int i = 0; t->is_all && i < r->ddl->n_materialized; i++)
+        out->reads |= query_read_bit(r->ddl, r->ddl->materialized[i].name);
+    out->reads |= t->is_all ? QUERY_READS_OTHER : 0;
+}
+
 static int understand(struct reader *r, const struct plan_query *named, struct bytes sql,
                       struct arena *a, struct question *out, struct err *e)
 {
     struct sql_request asked = {.db = r->db, .ddl = r->ddl, .named = named, .sql = sql};
+    struct db_policy policy = policy_of(r);
     struct sql_prepared prepared;
+    int rc = sql_prepare(&asked, &policy, a, &prepared, e);
 
-    r->read_partitioned = false;
-    r->reads = r->may_read = 0;
-    int rc = sql_prepare(&asked, &(struct db_policy){.may = may_read, .ctx = r}, a, &prepared, e);
     if (r->borrowed)
         db_set_policy(r->db, NULL);
     out->s = prepared.s;
@@ -71,9 +77,10 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     out->columns = prepared.typed.columns;
     out->as_table = prepared.typed.as_table;
     out->key = query_tables_key(r->ddl, out->s, a);
-    out->partitioned = r->read_partitioned || prepared.typed.unparsed != NULL;
+    out->partitioned = prepared.typed.unparsed != NULL;
     out->warning = prepared.typed.warning;
-    out->reads = r->reads | (prepared.typed.unparsed != NULL ? r->may_read : 0);
+    struct sql_tables reads = ddl_tables_read(r->ddl, sql, a);
+    note_reads(r, &reads, out);
     out->sql = prepared.typed.sql;
     out->remark = prepared.remark;
     return 0;

@@ -3,8 +3,6 @@
 // Compares SQLite's query plan with the conditions in the query's syntax tree.
 #include "projections/query/query_scans.h"
 
-#include <strings.h>
-
 #include "projections/sql/sql_tree.h"
 #include "runtime/db/db_query.h"
 
@@ -53,10 +51,7 @@ static bool is_outside_views(struct sql_visitor *v, struct sql_from *f)
 {
     const struct search *s = v->ctx;
 
-    for (int i = 0; f->name != NULL && i < s->ddl->n_views; i++)
-        if (strcasecmp(s->ddl->views[i].name, f->name) == 0)
-            return false;
-    return true;
+    return f->name == NULL || ddl_view(s->ddl, f->name) == NULL;
 }
 
 static bool is_filtered(const struct sql_request *q, const struct jobtable *table, struct arena *a)

@@ -5,7 +5,6 @@
 #include <strings.h>
 
 #include "projections/tables/rows.h"
-#include "runtime/base/sql_text.h"
 
 static bool is_selected(const struct ddl *d, struct db_stmt *s, const struct column *c)
 {
@@ -40,36 +39,24 @@ const bool *query_tables_key(const struct ddl *d, struct db_stmt *s, struct aren
     return any ? key : NULL;
 }
 
-// Returns the table that `alias` stands for in `sql`, by finding the table name that precedes it.
-static const struct jobtable *table_of_alias(const struct ddl *d, const char *alias,
-                                             struct bytes sql, struct arena *a)
+// Returns the table that a line of a query plan scans, or NULL.
+static const struct jobtable *scanned_table(const struct ddl *d, const struct sql_tables *reads,
+                                            const char *line, struct arena *a)
 {
-    const struct jobtable *before = NULL;
-    struct sql_lexer l;
-    struct sql_token t;
-
-    sql_lexer_init(&l, sql);
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD) {
-        const char *name = t.kind == SQL_WORD || t.kind == SQL_NAME ? sql_name(t, a) : "";
-        if (before != NULL && strcasecmp(name, alias) == 0)
-            return before;
-        if (!sql_is(t, "as"))
-            before = ddl_readable(d, name);
-    }
-    return ddl_readable(d, alias);
+    if (strncmp(line, "SCAN ", 5) != 0)
+        return NULL;
+    const char *alias = arena_printf(a, "%.*s", (int)strcspn(line + 5, " "), line + 5);
+    return ddl_readable(d, sql_tables_resolve(reads, alias));
 }
 
 const char *query_tables_scanned(const struct ddl *d, struct db_stmt *plan, struct bytes sql,
                                  struct arena *a)
 {
+    struct sql_tables reads = ddl_tables_read(d, sql, a);
     const struct jobtable *t = NULL;
 
-    while (t == NULL && db_next(plan, NULL) == 1) {
-        struct sql_lexer l;
-        sql_lexer_init(&l, db_column_text(plan, 3));
-        if (sql_is(sql_next(&l), "scan"))
-            t = table_of_alias(d, (const char *)arena_copy(a, sql_next(&l).text).p, sql, a);
-    }
+    while (t == NULL && db_next(plan, NULL) == 1)
+        t = scanned_table(d, &reads, (const char *)db_column_text(plan, 3).p, a);
     db_reset(plan);
     return t != NULL ? t->name : NULL;
 }

@@ -242,21 +242,17 @@ int mirror_capture_flush(struct jobfile *jf, struct err *e)
 
 // --- opening ---
 
-// Marks the table or view of that name, and all that a view's SQL may name. Returns their hash.
-static uint64_t mark_reads(struct jobfile *jf, const char *name, bool *reads, bool *seen_views)
+// Hashes the definition of the table or view of that name, and of all that a view's SQL may name.
+// The result is part of stored ids, so another formula would have the mirrors copied again.
+static uint64_t hash_source(struct jobfile *jf, const char *name, bool *seen_views)
 {
     uint64_t hash = 0;
 
-    for (int i = 0; i < jf->ddl.n_tables; i++) {
-        const struct jobtable *t = &jf->ddl.tables[i];
-
+    for (const struct jobtable *t = jf->ddl.tables; t < jf->ddl.tables + jf->ddl.n_tables; t++)
         if (strcasecmp(t->name, name) == 0 ||
-            (t->history != NULL && strcasecmp(t->history->name, name) == 0)) {
-            reads[i] = true;
+            (t->history != NULL && strcasecmp(t->history->name, name) == 0))
             hash = bytes_hash(bytes_str(t->create),
                               t->view != NULL ? view_definition_hash(&jf->ddl, t->view) : 0);
-        }
-    }
     for (int i = 0; i < jf->plan->n_views; i++) {
         struct bytes sql = bytes_str(jf->plan->views[i].sql);
         struct sql_lexer lexer;
@@ -268,7 +264,7 @@ static uint64_t mark_reads(struct jobfile *jf, const char *name, bool *reads, bo
         for (struct sql_token t = sql_next(&lexer); t.kind != SQL_END && t.kind != SQL_BAD;
              t = sql_next(&lexer))
             if (t.kind == SQL_WORD || t.kind == SQL_NAME)
-                hash = hash * 31 + mark_reads(jf, sql_name(t, &jf->arena), reads, seen_views);
+                hash = hash * 31 + hash_source(jf, sql_name(t, &jf->arena), seen_views);
         hash = bytes_hash(sql, hash);
     }
     return hash;
@@ -284,7 +280,11 @@ static void describe_mirror(struct jobfile *jf, int i, struct captured_mirror *m
     *m = (struct captured_mirror){.declared = t,
                                   .reads = arena_zalloc(a, (size_t)jf->ddl.n_tables + 1),
                                   .table = t->of_view ? -1 : plan_table_find(jf->plan, t->source)};
-    uint64_t sources = mark_reads(jf, t->source, m->reads, seen_views);
+    struct sql_tables reads = ddl_tables_read(
+        &jf->ddl, bytes_str(arena_printf(a, "SELECT * FROM %s", db_quoted(t->source, a))), a);
+    for (int k = 0; k < jf->ddl.n_tables; k++)
+        m->reads[k] = jobtable_is_read(&jf->ddl.tables[k], &reads);
+    uint64_t sources = hash_source(jf, t->source, seen_views);
     const char *text = arena_printf(a, "%s\n%s\n%s\n%llx", t->sink.name, t->table,
                                     t->key != NULL ? t->key : "", (unsigned long long)sources);
     m->id = (int64_t)(bytes_hash(bytes_str(text), jf->plan->fingerprint) >> 1U);

@@ -42,7 +42,7 @@ static void collate(struct typer *t, struct sql_item *x)
     if (t->file || x->from == x->to)
         return;
     typer_wrap(t, x, "", " collate _leat_decimal");
-    t->needs_leat = true;
+    typer_needs_leat(t, x, "_leat_decimal");
 }
 
 void sql_apply_inferred_time(struct sql_item *x)

@@ -204,7 +204,9 @@ const char *sql_pattern_of_call(struct typer *t, const char *name, const struct 
         return pattern_of_replace(t, whole, args);
     if (strcasecmp(name, "upper") == 0 || strcasecmp(name, "lower") == 0)
         return pattern_in_case(t, whole, strcasecmp(name, "upper") == 0 ? toupper : tolower);
-    return strcasestr(name, "trim") == NULL ? NULL : n == 1 ? whole : perhaps(t, whole);
+    if (!sql_is_any((struct sql_token){SQL_WORD, bytes_str(name)}, "trim ltrim rtrim"))
+        return NULL;
+    return n == 1 ? whole : perhaps(t, whole);
 }
 
 static bool begins_like(const char *a, const char *start)

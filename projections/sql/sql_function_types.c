@@ -245,11 +245,10 @@ static struct bytes as_date(struct typer *t, struct call *c, int i)
 // SQLite, a query runs without it and has a remark, so it does not count as a conversion.
 static void keep_digits(struct typer *t, struct sql_item *x)
 {
-    bool edited = t->edited, needs_leat = t->needs_leat;
+    bool edited = t->edited;
 
     typer_wrap(t, x, "_leat_json(", ")");
     t->edited = edited;
-    t->needs_leat = needs_leat;
     t->expanded = true;
 }
 
@@ -291,8 +290,7 @@ static struct sql_item rounded(struct typer *t, struct call *c)
                             .scale = digits < c->args[0].scale ? (int)digits : c->args[0].scale};
     typer_wrap(t, &c->args[0], "",
                arena_printf(t->arena, c->n > 1 ? ", %d" : ", %d, 0", c->args[0].scale));
-    t->tokens[c->from].replacement = "_leat_round";
-    t->needs_leat = true;
+    typer_replace_call(t, c->from, "_leat_round");
     return out;
 }
 
@@ -387,11 +385,9 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
         return of_kind(t->declared_only ? KIND_ANY : KIND_TEXT);
     case CHANGE_CASE:
         each(t, c, sql_to_display);
-        if (!t->ascii) {
-            t->tokens[c->from].replacement =
-                tolower(c->name[0]) == 'l' ? "_leat_lower" : "_leat_upper";
-            t->needs_leat = t->edited = true;
-        }
+        if (!t->ascii)
+            typer_replace_call(t, c->from,
+                               tolower(c->name[0]) == 'l' ? "_leat_lower" : "_leat_upper");
         return of_kind(KIND_TEXT);
     case OF_DATES:
         zone = as_date(t, c, 0);
@@ -557,21 +553,21 @@ static struct sql_item cast_decimal(struct typer *t, struct sql_item *x, int sca
 
 static struct sql_item cast_plain(struct typer *t, struct sql_item *x, struct sql_token type)
 {
-    const char *name = sql_name(type, t->arena);
+    const char *affinity = sql_type_affinity(sql_name(type, t->arena));
     enum sql_unit unit = x->unit == UNIT_DATE ? UNIT_YEAR : x->unit;
     struct sql_item number = in_unit(KIND_REAL, unit);
 
-    if (strcasestr(name, "int") != NULL) {
+    if (strcmp(affinity, "INTEGER") == 0) {
         if (x->kind == KIND_DECIMAL && x->scale > 0) // divide by 10^scale to drop the fraction
             typer_operate(t, x, arena_printf(t->arena, " / 1%0*d", x->scale, 0));
         sql_millis(t, x);
         return in_unit(KIND_INTEGER, unit);
     }
-    if (strcasestr(name, "char") != NULL || strcasestr(name, "text") != NULL) {
+    if (strcmp(affinity, "TEXT") == 0) {
         sql_to_display(t, x);
         return of_kind(KIND_TEXT);
     }
-    if (strcasestr(name, "blob") != NULL) {
+    if (affinity[0] == '\0') {
         if (x->kind == KIND_WIDE)
             sql_to_display(t, x);
         return of_kind(KIND_BLOB);

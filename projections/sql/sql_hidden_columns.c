@@ -96,22 +96,22 @@ static bool uses_all_columns(const struct typer *t, size_t i)
              sql_is_punct(before, ',') || sql_is_punct(before, '.')));
 }
 
-const char *sql_hidden_warning(const struct typer *t)
+const char *sql_hidden_warning(const struct typer *t, struct bytes sql)
 {
     bool reads_view = false, is_exposed = false;
 
-    for (size_t i = 1; i < t->n && t->unparsed != NULL && !t->stored; i++) {
-        struct sql_token x = t->tokens[i].t;
-        const struct jobtable *table = x.kind == SQL_WORD || x.kind == SQL_NAME
-                                           ? ddl_readable(t->ddl, sql_name(x, t->arena))
-                                           : NULL;
+    if (t->unparsed == NULL || t->stored)
+        return NULL;
+    struct sql_tables reads = sql_tables_read(sql, NULL, NULL, t->arena);
+    for (int i = 0; i < reads.n; i++) {
+        const struct jobtable *table = ddl_readable(t->ddl, reads.uses[i].name);
 
-        if (table != NULL && table->view != NULL &&
-            table->view->table->n_columns > table->n_columns)
-            reads_view = true;
-        // Only sql_hide_columns keeps the edits that were made before the parser gave up.
-        is_exposed |= uses_all_columns(t, i) && !(t->untyped && t->tokens[i].star > 0);
+        reads_view |= table != NULL && table->view != NULL &&
+                      table->view->table->n_columns > table->n_columns;
     }
+    // Only sql_hide_columns keeps the edits that were made before the parser gave up.
+    for (size_t i = 1; i < t->n; i++)
+        is_exposed |= uses_all_columns(t, i) && !(t->untyped && t->tokens[i].star > 0);
     return reads_view && is_exposed ? arena_printf(t->arena, "%s; " SQL_HIDDEN_WARNING, t->unparsed)
                                     : NULL;
 }
@@ -132,7 +132,7 @@ bool sql_hide_columns(struct sql_request *q, struct arena *a, const char **warni
     if (typer_peek(&t, 0).kind != SQL_END)
         typer_give_up(&t, "unexpected text after the SELECT");
     if (warning != NULL)
-        *warning = sql_hidden_warning(&t);
+        *warning = sql_hidden_warning(&t, q->sql);
     for (size_t i = 0; i < t.n; i++) {
         if (t.tokens[i].star == 0)
             continue;

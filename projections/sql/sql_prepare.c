@@ -9,19 +9,30 @@
 #include "projections/query/query_error_hints.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_hidden_columns.h"
+#include "projections/sql/stored_views.h"
 #include "projections/tables/rows.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/plan/editions/editions.h"
+
+// A materialized view is compiled in a scratch database, which has all plain views.
+static struct bytes with_views(const struct sql_request *q, struct bytes sql, struct arena *a)
+{
+    return q->json ? sql : stored_views_supply(q->ddl, sql, a);
+}
 
 static int prepare_written(struct sql_request *q, struct arena *a, struct sql_prepared *out,
                            struct err *e)
 {
     struct err why = {0};
-    int rc = db_prepare_bytes(q->db, q->sql, &out->s, &why);
+    int rc = db_prepare_bytes(q->db, with_views(q, q->sql, a), &out->s, &why);
 
     // SQLite counts the hidden columns of a materialized view in `*`.
     if (rc < 0 && strstr(why.text, " columns") != NULL && sql_hide_columns(q, a, NULL))
-        rc = db_prepare_bytes(q->db, q->sql, &out->s, &why);
+        rc = db_prepare_bytes(q->db, with_views(q, q->sql, a), &out->s, &why);
+    // A view that is supplied as a CTE nests more deeply, and its columns are in no schema.
+    if (rc < 0 && with_views(q, q->sql, a).p != q->sql.p &&
+        (strstr(why.text, "stack overflow") != NULL || strstr(why.text, "column: main.") != NULL))
+        return sql_explain_rewrite_error(err_forward(e, rc, &why), e);
     if (rc < 0) {
         query_error_explain(q->ddl, q->sql, &why);
         return err_forward(e, rc, &why);
@@ -93,7 +104,7 @@ static int prepare_converted(const struct sql_request *q, struct arena *a, struc
         out->shows_hidden = sql_hide_columns(&written, a, NULL);
         out->remark =
             arena_printf(a, "%s%s", why.text, out->shows_hidden ? "; " SQL_HIDDEN_WARNING : "");
-        out->typed.sql = out->written;
+        out->typed.sql = with_views(q, out->written, a);
         return 0;
     }
     drop_hidden(out->names, db_column_count(out->s), converted);
@@ -132,7 +143,7 @@ int sql_prepare(const struct sql_request *q, const struct db_policy *policy, str
         struct bytes fenced = sql_fence(out->typed.sql, false, a);
 
         out->typed.converts |= fenced.p != out->typed.sql.p;
-        out->typed.sql = fenced;
+        out->typed.sql = with_views(q, fenced, a);
     }
     if (rc == 0 && out->typed.sql.p != asked.sql.p)
         rc = prepare_converted(q, a, out, e);

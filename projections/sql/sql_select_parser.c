@@ -15,23 +15,9 @@ static struct sql_item of_kind(enum sql_kind kind, const char *name)
     return (struct sql_item){.kind = kind, .name = name};
 }
 
-// Returns whether `x` is an alias rather than a keyword that can follow a name.
-static bool is_alias(struct sql_token x)
-{
-    static const char *const words[] = {
-        "on",     "using", "where", "group", "having",  "order", "limit",  "union",    "intersect",
-        "except", "join",  "left",  "right", "full",    "inner", "outer",  "cross",    "natural",
-        "window", "from",  "as",    "not",   "indexed", "set",   "offset", "returning"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (sql_is(x, words[i]))
-            return false;
-    return x.kind == SQL_WORD || x.kind == SQL_NAME || x.kind == SQL_STRING;
-}
-
 static const char *alias(struct typer *t)
 {
-    return typer_take(t, "as") || is_alias(typer_peek(t, 0)) ? typer_take_name(t) : NULL;
+    return typer_take(t, "as") || sql_is_alias(typer_peek(t, 0)) ? typer_take_name(t) : NULL;
 }
 
 static bool begins_select(struct sql_token x)
@@ -58,7 +44,7 @@ void sql_keep_names(struct typer *t, struct sql_results *r)
     for (int i = 0; i < r->n && r->n_parts > 0; i++) {
         struct sql_item *x = &r->parts[0][i];
         struct sql_token next = x->to < t->n ? t->tokens[x->to].t : (struct sql_token){0};
-        if (!is_edited(t, x) || sql_is(next, "as") || is_alias(next))
+        if (!is_edited(t, x) || sql_is(next, "as") || sql_is_alias(next))
             continue;
         typer_wrap(t, x, "", arena_printf(t->arena, " as %s", db_quoted(x->name, t->arena)));
     }
@@ -109,14 +95,6 @@ static void read_declared(struct typer *t, const struct jobtable *table, struct 
         out->fields[i].name = table->columns[i].name;
 }
 
-static const struct jobview *find_view(const struct ddl *d, const char *name)
-{
-    for (int i = 0; i < d->n_views; i++)
-        if (strcasecmp(d->views[i].name, name) == 0)
-            return &d->views[i];
-    return NULL;
-}
-
 // Parses the view named at token `at`, and inlines it as a subquery if it had to be rewritten.
 static void read_view(struct typer *t, const struct jobview *v, size_t at, struct sql_relation *out)
 {
@@ -156,8 +134,8 @@ static void read_view(struct typer *t, const struct jobview *v, size_t at, struc
     if (!(inner.edited || inner.expanded) || t->tree != NULL)
         return;
     t->expanded = true;
-    t->edited = t->edited || inner.needs_leat;
-    t->needs_leat = t->needs_leat || inner.needs_leat;
+    t->edited = t->edited || (inner.edited && inner.needs_leat != NULL);
+    t->needs_leat = t->needs_leat != NULL ? t->needs_leat : inner.needs_leat;
     t->tokens[at].replacement = arena_printf(t->arena, "(%.*s)", BYTES_FMT(typer_close(&inner)));
     if (at >= 2 && sql_is_punct(t->tokens[at - 1].t, '.'))
         t->tokens[at - 1].replacement = t->tokens[at - 2].replacement = "";
@@ -204,7 +182,7 @@ static void read_named(struct typer *t, struct sql_relation *out)
         read_function(t, out);
         return;
     }
-    const struct jobview *view = cte == NULL ? find_view(t->ddl, out->name) : NULL;
+    const struct jobview *view = cte == NULL ? ddl_view(t->ddl, out->name) : NULL;
     const struct jobtable *table = tree_table(t, out->name);
     if (cte != NULL && cte->select == NULL)
         tree_refuse(t, "a recursive CTE");
@@ -225,7 +203,7 @@ static void read_named(struct typer *t, struct sql_relation *out)
         read_table(t, out->name, out);
         tree_from(t, out, FROM_TABLE, 0);
     }
-    if (t->tokens[at].replacement != NULL && !typer_is(t, "as") && !is_alias(typer_peek(t, 0)))
+    if (t->tokens[at].replacement != NULL && !typer_is(t, "as") && !sql_is_alias(typer_peek(t, 0)))
         t->tokens[at].after = arena_printf(t->arena, "as %s", db_quoted(out->name, t->arena));
 }
 

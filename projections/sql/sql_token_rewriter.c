@@ -189,7 +189,23 @@ void typer_wrap(struct typer *t, struct sql_item *x, const char *before, const c
     *first = arena_printf(t->arena, "%s%s", before, *first != NULL ? *first : "");
     *last = arena_printf(t->arena, "%s%s", *last != NULL ? *last : "", after);
     t->edited = true;
-    t->needs_leat = t->needs_leat || strncmp(before, "_leat_", 6) == 0;
+    if (strncmp(before, "_leat_", 6) == 0)
+        typer_needs_leat(t, x, before);
+}
+
+void typer_needs_leat(struct typer *t, const struct sql_item *x, const char *function)
+{
+    if (strncmp(function, "_leat_wide", strlen("_leat_wide")) == 0)
+        t->features |= SQL_COMPUTES_WIDE;
+    if (t->needs_leat == NULL)
+        t->needs_leat = (const char *)arena_copy(t->arena, typer_text(t, x)).p;
+}
+
+void typer_replace_call(struct typer *t, size_t at, const char *function)
+{
+    t->tokens[at].replacement = function;
+    t->edited = true;
+    typer_needs_leat(t, &(struct sql_item){.from = at, .to = t->at}, function);
 }
 
 void typer_operate(struct typer *t, struct sql_item *x, const char *suffix)

@@ -56,7 +56,9 @@ struct sql_over {
     int n_partition;
     struct sql_order_term *order;
     int n_order;
-    const char *frame; // the SQL from ROWS, RANGE or GROUPS on, or NULL
+    const char *frame;   // the SQL from ROWS, RANGE or GROUPS on, or NULL
+    bool counts_rows;    // the frame begins with ROWS
+    bool excludes_peers; // the frame ends with EXCLUDE TIES or EXCLUDE GROUP
 };
 
 struct sql_expr {
@@ -205,6 +207,7 @@ bool sql_is_correlated(struct sql_select *s);
 // A table that stores the expression must declare both to compare in the same way.
 // Returns "INTEGER", "REAL", "NUMERIC", "TEXT", or "" if values are not converted.
 const char *sql_expr_affinity(const struct sql_expr *x);
+const char *sql_type_affinity(const char *type);
 const char *sql_expr_collation(const struct sql_expr *x); // NULL: binary
 // Returns the table column that `x` merely names, through derived tables, or NULL.
 const struct column *sql_expr_origin(const struct sql_expr *x);

@@ -214,7 +214,7 @@ const struct column *sql_expr_origin(const struct sql_expr *x)
     return sql_expr_origin(x->from->select->parts[0]->results[x->column].expr);
 }
 
-static const char *affinity_of_type(const char *type)
+const char *sql_type_affinity(const char *type)
 {
     if (strcasestr(type, "int") != NULL)
         return "INTEGER";
@@ -232,7 +232,7 @@ const char *sql_expr_affinity(const struct sql_expr *x)
     if (x->kind == EXPR_COLLATE)
         return sql_expr_affinity(x->args[0]);
     if (x->kind == EXPR_CAST)
-        return affinity_of_type(x->op);
+        return sql_type_affinity(x->op);
     if (x->kind == EXPR_SUBQUERY) // SQLite asks the last part here, but the first one in FROM
         return sql_expr_affinity(x->select->parts[x->select->n_parts - 1]->results[0].expr);
     if (x->kind != EXPR_COLUMN)
@@ -242,7 +242,7 @@ const char *sql_expr_affinity(const struct sql_expr *x)
     if (x->from->kind == FROM_SELECT)
         return sql_expr_affinity(x->from->select->parts[0]->results[x->column].expr);
     const struct column *c = table_column(x);
-    return c == NULL || c->type == LOGICAL_ANY ? "" : affinity_of_type(logical_storage(c->type));
+    return c == NULL || c->type == LOGICAL_ANY ? "" : sql_type_affinity(logical_storage(c->type));
 }
 
 static bool is_name(struct sql_token x, const char *name)

@@ -23,9 +23,9 @@
 //   coalesce(price, 'none')     coalesce(_leat_show(price, 2), 'none')
 //
 // Conversions are deterministic functions, applied to the constant operand if there is one, so an
-// index on the column is still used. A view that needs a conversion is inlined as a subquery; in
-// the job database it is stored with its constants converted, so that every reader gets the right
-// rows. SQLite prepares the original SQL first, so its error messages refer to that. Nothing is
+// index on the column is still used. A view that needs a conversion is inlined as a subquery;
+// stored_views.h describes what other programs see of it.
+// SQLite prepares the original SQL first, so its error messages refer to that. Nothing is
 // converted unnecessarily.
 //
 // A meaningless expression (a time compared with a price) is rejected with a suggested fix. SQL
@@ -121,7 +121,7 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
     out->features = t.features;
     if (t.rc < 0)
         return t.rc;
-    const char *warning = sql_hidden_warning(&t);
+    const char *warning = sql_hidden_warning(&t, q->sql);
     out->unparsed = warning != NULL ? warning : t.unparsed;
     if (t.unparsed != NULL)
         return 0;
@@ -129,7 +129,7 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
         sql_keep_names(&t, &r);
     if (t.edited || t.expanded)
         out->sql = typer_close(&t);
-    out->portable = (t.edited || t.expanded) && !t.needs_leat;
+    out->needs_leat = t.needs_leat;
     out->converts = t.edited;
     out->warning = t.warning;
     out->n = r.n;

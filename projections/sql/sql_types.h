@@ -7,13 +7,14 @@
 
 #include "projections/tables/ddl.h"
 
-// Constructs of a statement. Feature level 1 refuses all but the last in some places.
+// Constructs of a statement. Feature level 1 refuses the first four in some places.
 enum sql_feature {
     SQL_USES_NUMBERED_NAME = 1, // a qualified reference to a repeated column, such as s."id:1"
     SQL_USES_LEVEL_2_FUNCTION = 2,
     SQL_USES_JSON_EACH = 4,
     SQL_USES_JSON_TREE = 8,
-    SQL_MAY_USE_ZONE = 16, // a local date, or a string as a time, which may name a time zone
+    SQL_MAY_USE_ZONE = 16,  // a local date, or a string as a time, which may name a time zone
+    SQL_COMPUTES_WIDE = 32, // a call of a function for decimals of more than 18 digits
 };
 
 struct sql_typed {
@@ -23,11 +24,11 @@ struct sql_typed {
     // The result columns as columns of a table, which also keep what is known about plain values.
     const struct column **as_table;
     int n;
-    bool portable;        // `sql` was rewritten, but calls none of leat's own SQL functions
-    bool converts;        // the original SQL must not be run in place of `sql`
-    uint64_t rules;       // the RULE_BIT of each rule of an edition that affects the SQL
-    unsigned features;    // each sql_feature that was found, even after an error
-    const char *unparsed; // why the SQL could not be analyzed and is unchanged, or NULL
+    const char *needs_leat; // an expression for which `sql` calls a function of leat, or NULL
+    bool converts;          // the original SQL must not be run in place of `sql`
+    uint64_t rules;         // the RULE_BIT of each rule of an edition that affects the SQL
+    unsigned features;      // each sql_feature that was found, even after an error
+    const char *unparsed;   // why the SQL could not be analyzed and is unchanged, or NULL
 };
 
 struct sql_request {
@@ -37,7 +38,7 @@ struct sql_request {
     const struct plan_query *named;
     struct bytes sql;
     bool names; // rewritten result columns must keep their names
-    bool file;  // the SQL is a view stored in the job database, which other programs read too
+    bool file;  // the SQL is a plain view as ctx.db:sql reads it, with fewer conversions
     // The SQL is a materialized view. JSON functions yield the type json, and embed arguments of
     // that type instead of quoting them.
     bool json;

@@ -159,21 +159,21 @@ struct typer {
     size_t n, at;
     struct sql_scope *scope;
     struct sql_cte *ctes;
-    int depth;   // the current nesting depth of expressions, SELECTs and views
-    bool ascii;  // use SQLite's built-in, ASCII-only lower, upper and like
-    bool file;   // the SQL is a view stored in the job database, which other programs read too
-    bool stored; // the SQL is a materialized view
-    bool json;   // JSON functions yield the type json
-    bool declared_only;   // see sql_request
-    uint64_t rules;       // see sql_typed
-    unsigned features;    // see sql_typed
-    bool edited;          // the SQL as written would compute other values
-    bool expanded;        // a `*`, or a view that is stored with its conversions, was written out
-    bool needs_leat;      // the rewritten SQL calls functions that only leat registers
-    bool untyped;         // for sql_hide_columns: columns have no types, and any name is accepted
-    const char *unparsed; // why the SQL could not be analyzed, or NULL
-    const char *warning;  // see sql_typed
-    int rc;               // negative once the SQL has been rejected
+    int depth;              // the current nesting depth of expressions, SELECTs and views
+    bool ascii;             // use SQLite's built-in, ASCII-only lower, upper and like
+    bool file;              // see sql_request
+    bool stored;            // the SQL is a materialized view
+    bool json;              // JSON functions yield the type json
+    bool declared_only;     // see sql_request
+    uint64_t rules;         // see sql_typed
+    unsigned features;      // see sql_typed
+    bool edited;            // the SQL as written would compute other values
+    bool expanded;          // a `*`, or a view that is stored with its conversions, was written out
+    const char *needs_leat; // see sql_typed
+    bool untyped;           // for sql_hide_columns: columns have no types, and any name is accepted
+    const char *unparsed;   // why the SQL could not be analyzed, or NULL
+    const char *warning;    // see sql_typed
+    int rc;                 // negative once the SQL has been rejected
     struct err *e;
     // If set, a syntax tree is recorded (sql_tree_record.h), and types and edits are ignored.
     struct sql_recorder *tree;
@@ -202,6 +202,10 @@ const char *typer_repeat(struct typer *t, const struct sql_item *x);
 int typer_open(struct typer *t, struct bytes sql);
 struct bytes typer_close(struct typer *t);
 void typer_wrap(struct typer *t, struct sql_item *x, const char *before, const char *after);
+// Notes that `x` has been rewritten to use `function`, a function or collation of leat.
+void typer_needs_leat(struct typer *t, const struct sql_item *x, const char *function);
+// Replaces the name of the call at token `at` with a function of leat.
+void typer_replace_call(struct typer *t, size_t at, const char *function);
 // Applies an operator to the whole expression: "a + 1" and " * 100" give ((a + 1) * 100).
 void typer_operate(struct typer *t, struct sql_item *x, const char *suffix);
 
@@ -416,7 +420,7 @@ void sql_convert_result(struct typer *t, struct sql_results *r, int i, struct sq
 
 bool sql_is_hidden(const struct sql_relation *r, int k);
 // Returns a warning if the parser has given up before it could hide a view's columns, or NULL.
-const char *sql_hidden_warning(const struct typer *t);
+const char *sql_hidden_warning(const struct typer *t, struct bytes sql);
 // Renames fields[i] if an earlier field has its name, as SQLite does in a subquery: id:1.
 void sql_number_repeated_name(struct typer *t, struct sql_item *fields, int i);
 // Rewrites the NATURAL join that has just been parsed, if it would compare hidden columns. Its

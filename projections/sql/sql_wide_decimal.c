@@ -184,8 +184,7 @@ void sql_wide_negate(struct typer *t, struct sql_item *x, size_t sign)
 
 static struct sql_item replace_call(struct typer *t, size_t name, const char *function, int scale)
 {
-    t->tokens[name].replacement = function;
-    t->needs_leat = t->edited = true;
+    typer_replace_call(t, name, function);
     return wide(scale);
 }
 
@@ -253,7 +252,8 @@ bool sql_wide_cast(struct typer *t, struct sql_item *x, size_t from, size_t to)
     bool decimal = sql_is(t->tokens[from].t, "decimal") || sql_is(t->tokens[from].t, "numeric");
     int64_t precision = 0, scale = 0;
 
-    if (x->kind == KIND_WIDE && strcasestr(sql_name(t->tokens[from].t, t->arena), "int") != NULL) {
+    if (x->kind == KIND_WIDE &&
+        strcmp(sql_type_affinity(sql_name(t->tokens[from].t, t->arena)), "INTEGER") == 0) {
         typer_wrap(t, x, "_leat_wide_scaled(_leat_wide_of(", ", 't'), 0)");
         set_kind(x, KIND_INTEGER, 0);
         return true;
@@ -267,7 +267,7 @@ bool sql_wide_cast(struct typer *t, struct sql_item *x, size_t from, size_t to)
         number_parse_int(t->tokens[from + 2].t.text, &precision) != 0 ||
         (to == from + 6 && number_parse_int(t->tokens[from + 4].t.text, &scale) != 0) ||
         precision <= DECIMAL_NARROW_DIGITS || scale > DECIMAL_DIGITS_MAX ||
-        (t->file && x->kind != KIND_WIDE)) // a stored view must not call leat's own functions
+        (t->file && x->kind != KIND_WIDE)) // ctx.db:sql cannot read a wide result
         return false;
     if (x->kind == KIND_TIME)
         sql_number(t, x);

@@ -130,6 +130,7 @@ struct sql_named_window sql_window(struct typer *t)
         *w.term = sql_terms(t, NULL, w.over);
     }
     frame.from = t->at;
+    w.over->counts_rows |= typer_is(t, "rows");
     if (typer_take(t, "range")) {
         (void)typer_take(t, "between");
         do
@@ -137,6 +138,8 @@ struct sql_named_window sql_window(struct typer *t)
         while (typer_take(t, "and"));
     }
     while ((depth > 0 || !typer_is(t, ")")) && typer_peek(t, 0).kind != SQL_END) {
+        w.over->excludes_peers |=
+            typer_is(t, "exclude") && sql_is_any(typer_peek(t, 1), "ties group");
         depth += typer_is(t, "(") - typer_is(t, ")");
         t->at++;
     }

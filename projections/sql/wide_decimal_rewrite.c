@@ -27,13 +27,9 @@ static struct sql_token at(const struct text *x, long i)
     return i >= 0 && i < x->n ? x->t[i] : (struct sql_token){0};
 }
 
-// Returns whether token `i` is in `list`, in which each entry is surrounded by spaces.
 static bool is_one_of(const struct text *x, long i, const char *list)
 {
-    struct sql_token t = at(x, i);
-
-    return (t.kind == SQL_WORD || t.kind == SQL_PUNCT) &&
-           strcasestr(list, arena_printf(x->arena, " %.*s ", BYTES_FMT(t.text))) != NULL;
+    return sql_is_any(at(x, i), list);
 }
 
 // Returns whether token `i` names a wide column or, if `wide` is false, a non-wide one.

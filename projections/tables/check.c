@@ -34,7 +34,7 @@ static int check_params(const struct plan_query *q, struct db_stmt *s, struct er
     for (int k = 0; k < q->n_params; k++) {
         enum logical type;
         int p, scale;
-        bool used = query_uses_param(bytes_str(q->merge), bytes_str(q->params[k].name));
+        bool used = sql_has_parameter(bytes_str(q->merge), bytes_str(q->params[k].name));
         if (!logical_parse(query_param_type(&q->params[k]), &type, &p, &scale))
             return err_set(e, LEAT_ELOAD, "the type of parameter %s is unknown: %s",
                            q->params[k].name, q->params[k].type);

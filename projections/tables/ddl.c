@@ -29,6 +29,7 @@
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_hidden_columns.h"
 #include "projections/sql/sql_types.h"
+#include "projections/sql/stored_views.h"
 #include "projections/sql/wide_decimal.h"
 #include "runtime/db/db_query.h"
 #include "runtime/base/err_tag.h"
@@ -570,30 +571,6 @@ static int build_index(struct db *db, const struct jobtable *t, const struct pla
     return rc;
 }
 
-// Who opens the job's file gets the view's right rows too, as far as SQLite alone can give them.
-static void convert_view(struct db *db, const struct ddl *d, struct arena *a, struct jobview *out)
-{
-    struct sql_request q = {
-        .db = db, .ddl = d, .sql = bytes_str(out->sql), .names = true, .file = true};
-    struct buf sql = BUF_EMPTY;
-    struct sql_typed typed;
-
-    if (sql_types(&q, a, &typed, NULL) < 0)
-        return; // check.c tells what is wrong
-    out->queries_only =
-        memmem(typed.sql.p, typed.sql.n, "_leat_wide", strlen("_leat_wide")) != NULL;
-    if (!typed.portable && !out->queries_only)
-        return;
-    buf_printf(&sql, "CREATE VIEW %s AS", db_quoted(out->name, a));
-    if (out->queries_only) // other programs lack this function, and would compute with sort keys
-        buf_printf(&sql, " SELECT * FROM (%.*s) WHERE _leat_wide(0) IS NOT NULL",
-                   BYTES_FMT(sql_without_end(bytes_str(out->create + sql.n))));
-    else
-        buf_append_bytes(&sql, sql_fence(typed.sql, true, a));
-    out->create = arena_strdup(a, buf_cstr(&sql));
-    buf_deinit(&sql);
-}
-
 static int build_view(struct db *db, const struct ddl *d, const struct plan_view *v,
                       struct arena *a, struct jobview *out, struct err *e)
 {
@@ -622,6 +599,8 @@ static int build_view(struct db *db, const struct ddl *d, const struct plan_view
         rc = db_prepare(db, buf_cstr(&sql), &s, e);
     if (rc < 0)
         query_error_explain(d, q.sql, e);
+    else
+        stored_view_convert(db, d, q.sql, s, a, out);
     db_stmt_free(s);
     buf_deinit(&sql);
     return rc;
@@ -773,8 +752,6 @@ static int build_views(struct db *db, const struct plan *p, struct arena *a, str
             rc = build_materialized(db, p, order[k], a, out, e);
         else if ((rc = build_view(db, out, &p->views[i], a, &out->views[i], e)) < 0)
             return blame(p, p->views[i].line, "view", p->views[i].name, rc, e);
-        else
-            convert_view(db, out, a, &out->views[i]);
     }
     return rc;
 }

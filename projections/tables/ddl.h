@@ -7,6 +7,7 @@
 
 #include "projections/tables/cell.h"
 #include "runtime/plan/plan.h"
+#include "runtime/plan/sql/sql_outline.h"
 
 // Packed operator state in the rows of an aggregate's table; left out of what people read.
 #define HIDDEN_COLUMN "_leat_state"
@@ -57,10 +58,15 @@ struct jobindex {
     int table;                         // the table of a declared index
 };
 
+// A plain view. See projections/sql/stored_views.h.
 struct jobview {
-    const char *name, *create;
-    const char *sql;   // the SELECT
-    bool queries_only; // it computes with wide decimals, so only leat's queries can read it
+    const char *name;
+    const char *sql;        // the SELECT as it is written
+    const char *create;     // the statement that stores it; NULL if it is absent from the file
+    const char *why_absent; // NULL if it is stored
+    const char *converted;  // an absent view's SELECT over stored values
+    const char *cte;        // an absent view's definition in a WITH
+    bool queries_only;      // it computes with wide decimals, so only leat's queries can read it
 };
 
 struct ddl {
@@ -88,6 +94,12 @@ int ddl_build_stored(struct db *file, const struct plan *p, struct arena *a, str
 
 // The table or history table with that name, or NULL.
 const struct jobtable *ddl_readable(const struct ddl *d, const char *name);
+// Returns the plain view with that name, or NULL.
+const struct jobview *ddl_view(const struct ddl *d, const char *name);
+// Applies sql_tables_read, following the plain views.
+struct sql_tables ddl_tables_read(const struct ddl *d, struct bytes sql, struct arena *a);
+// Tests whether the table or its history is among those that are read.
+bool jobtable_is_read(const struct jobtable *t, const struct sql_tables *reads);
 
 // The column with that name, or NULL.
 const struct column *jobtable_column(const struct jobtable *t, struct bytes name);

@@ -17,6 +17,7 @@
 #include "projections/tables/write_back.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_hidden_columns.h"
+#include "projections/sql/stored_views.h"
 #include "projections/sql/wide_decimal.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/diagnostic.h"
@@ -165,6 +166,12 @@ static bool has_wide_column(const struct ddl *d)
     return false;
 }
 
+static int prepare_text(struct jobfile *jf, struct bytes sql, struct db_stmt **out, struct err *e)
+{
+    sql = stored_views_supply(&jf->ddl, sql_fence(sql, false, &jf->scratch), &jf->scratch);
+    return db_prepare_bytes(jf->db, sql, out, e);
+}
+
 static int prepare_guarded(struct jobfile *jf, struct bytes sql, struct db_stmt **out,
                            struct err *e)
 {
@@ -173,9 +180,9 @@ static int prepare_guarded(struct jobfile *jf, struct bytes sql, struct db_stmt 
 
     bool is_rewritten = sql_hide_columns(&q, &jf->scratch, &warning);
     db_set_policy(jf->db, &(struct db_policy){.may = may, .ctx = jf});
-    int rc = db_prepare_bytes(jf->db, sql_fence(q.sql, false, &jf->scratch), out, e);
+    int rc = prepare_text(jf, q.sql, out, e);
     if (rc < 0 && is_rewritten &&
-        db_prepare_bytes(jf->db, sql_fence(sql, false, &jf->scratch), out, NULL) == 0) {
+        prepare_text(jf, sql, out, NULL) == 0) {
         warning = SQL_HIDDEN_WARNING;
         rc = 0;
     }

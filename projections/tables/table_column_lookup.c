@@ -17,6 +17,32 @@ const struct jobtable *ddl_readable(const struct ddl *d, const char *name)
     return NULL;
 }
 
+const struct jobview *ddl_view(const struct ddl *d, const char *name)
+{
+    for (int i = 0; i < d->n_views; i++)
+        if (strcasecmp(d->views[i].name, name) == 0)
+            return &d->views[i];
+    return NULL;
+}
+
+static const char *plain_view_select(const void *ddl, const char *name)
+{
+    const struct jobview *v = ddl_view(ddl, name);
+
+    return v != NULL ? v->sql : NULL;
+}
+
+struct sql_tables ddl_tables_read(const struct ddl *d, struct bytes sql, struct arena *a)
+{
+    return sql_tables_read(sql, plain_view_select, d, a);
+}
+
+bool jobtable_is_read(const struct jobtable *t, const struct sql_tables *reads)
+{
+    return sql_tables_include(reads, t->name) ||
+           (t->history != NULL && sql_tables_include(reads, t->history->name));
+}
+
 const struct column *jobtable_column(const struct jobtable *t, struct bytes name)
 {
     for (int i = 0; i < t->n_columns; i++)

@@ -11,7 +11,6 @@
 #include "projections/views/view_refresh.h"
 #include "projections/views/view_tables.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/view_store.h"
 
@@ -104,24 +103,18 @@ int view_maintenance_before_get(struct jobfile *jf, int table, struct err *e)
 
 int view_maintenance_before_sql(struct jobfile *jf, struct bytes sql, struct err *e)
 {
-    struct sql_lexer l;
-    struct sql_token t;
-
     if (!view_refresh_is_due(jf->refresh))
         return 0;
-    sql_lexer_init(&l, sql);
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD) {
-        const char *name = t.kind != SQL_PUNCT ? sql_name(t, &jf->scratch) : "";
-        const struct jobtable *table = ddl_readable(&jf->ddl, name);
-        bool reads = (table != NULL && table->view != NULL) ||
-                     strncasecmp(name, "_leat_view", strlen("_leat_view")) == 0;
+    struct sql_tables reads = ddl_tables_read(&jf->ddl, sql, &jf->scratch);
+    bool reads_view = reads.is_all;
 
-        for (int i = 0; i < jf->ddl.n_views; i++) // a plain view may read a materialized one
-            reads = reads || strcasecmp(jf->ddl.views[i].name, name) == 0;
-        if (reads)
-            return refresh(&jf->store, e);
+    for (int i = 0; i < reads.n; i++) {
+        const struct jobtable *table = ddl_readable(&jf->ddl, reads.uses[i].name);
+
+        reads_view |= (table != NULL && table->view != NULL) ||
+                      strncasecmp(reads.uses[i].name, "_leat_view", strlen("_leat_view")) == 0;
     }
-    return 0;
+    return reads_view ? refresh(&jf->store, e) : 0;
 }
 
 // --- transactions ---

@@ -9,6 +9,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/sql/sql_fence.h"
+#include "projections/sql/stored_views.h"
 #include "projections/sql/sql_tree.h"
 #include "projections/sql/sql_types.h"
 #include "projections/deploy/view_upgrade.h"
@@ -50,6 +51,7 @@ static const char *sorted(struct oracle *o, const char *select)
     struct buf sql = BUF_EMPTY;
 
     select = (const char *)sql_fence(bytes_str(select), true, &o->arena).p;
+    select = (const char *)stored_views_supply(o->ddl, bytes_str(select), &o->arena).p;
     buf_printf(&sql, "SELECT * FROM (%s\n)", select);
     for (int i = 0; i < o->table->n_pk; i++)
         buf_printf(&sql, "%s%d COLLATE BINARY", i > 0 ? ", " : " ORDER BY ", o->table->pk[i] + 1);
@@ -249,11 +251,10 @@ static void shuffle_window(struct oracle *o, struct sql_expr *x)
     static const char *const ranks[] = {"rank", "dense_rank", "percent_rank", "cume_dist"};
     static const char *const frameless[] = {"row_number", "ntile", "lag", "lead"};
     static const char *const picks[] = {"first_value", "last_value", "nth_value"};
-    bool counts_rows = x->over->frame != NULL && strncasecmp(x->over->frame, "rows", 4) == 0;
 
     if (is_one_of(x->op, ranks, ARRAY_LEN(ranks)))
         return;
-    if (counts_rows || is_one_of(x->op, frameless, ARRAY_LEN(frameless))) {
+    if (x->over->counts_rows || is_one_of(x->op, frameless, ARRAY_LEN(frameless))) {
         struct sql_over *own = arena_alloc(&o->arena, sizeof *own); // calls may share a window
 
         *own = *x->over;

@@ -21,21 +21,8 @@ static const char *const kind_names[] = {
 // Returns what follows ON in the index's statement, without the quotes around names.
 static const char *index_text(const struct view_index *index, struct arena *a)
 {
-    struct buf out = BUF_EMPTY;
-    struct sql_lexer l;
-    struct sql_token t;
-
-    sql_lexer_init(&l, bytes_str(index->create));
-    do
-        t = sql_next(&l);
-    while (t.kind != SQL_END && t.kind != SQL_BAD && !sql_is(t, "on"));
-    for (const uint8_t *end = l.p; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD;
-         end = l.p) {
-        if (t.text.p > end && out.n > 0)
-            buf_append_byte(&out, ' ');
-        buf_append_bytes(&out, t.kind == SQL_NAME ? bytes_str(sql_name(t, a)) : t.text);
-    }
-    return arena_move_str(a, &out);
+    return sql_unquoted(bytes_str((const char *)sql_after(bytes_str(index->create), "on", NULL)),
+                        a);
 }
 
 // Tests whether no earlier pass has the same unit, as the branches of an outer join do.
@@ -117,6 +104,28 @@ static void put_views(const struct ddl *d, struct arena *a, struct buf *out)
     json_put_close(out, ']');
 }
 
+// Lists the plain views that other programs cannot read, and why.
+static void put_absent_views(const struct ddl *d, bool json, struct buf *out)
+{
+    bool any = false;
+
+    for (const struct jobview *v = d->views; v < d->views + d->n_views; v++) {
+        if (v->why_absent != NULL && !json) {
+            buf_printf(out, "\nview %s  not in the SQLite file: %s\n", v->name, v->why_absent);
+        } else if (v->why_absent != NULL) {
+            if (!any)
+                json_put_open(out, "absent_views", '[');
+            any = true;
+            json_put_open(out, NULL, '{');
+            json_put_text(out, "name", v->name);
+            json_put_text(out, "why", v->why_absent);
+            json_put_close(out, '}');
+        }
+    }
+    if (any)
+        json_put_close(out, ']');
+}
+
 int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e)
 {
     struct arena a = {0};
@@ -125,15 +134,17 @@ int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e
 
     for (int i = 0; i < p->n_tables; i++)
         any = any || p->tables[i].select != NULL;
-    if (!any)
+    if (!any && p->n_views == 0)
         return 0;
 
     int rc = jf_scratch(p, &a, &d, NULL, e);
-    if (rc == 0 && json)
+    if (rc == 0 && json && any)
         put_views(&d, &a, out);
     for (int i = 0; rc == 0 && !json && i < d.n_materialized; i++)
         print_view(&p->tables[plan_table_find(p, d.materialized[i].name)], &d.materialized[i], &a,
                    out);
+    if (rc == 0)
+        put_absent_views(&d, json, out);
     arena_deinit(&a);
     return rc;
 }

@@ -8,7 +8,8 @@
 #include "runtime/engine/store.h"
 
 // Compiles the plan's views, and appends their stages as text, or with `json` as the field
-// "materialized" of an open object. Appends nothing if there are none. Fails with LEAT_ELOAD.
+// "materialized" of an open object. Then appends the plain views that are absent from the job
+// database, or the field "absent_views". Omits what is empty. Fails with LEAT_ELOAD.
 int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e) LEAT_CHECKED;
 // Returns the counts of all stages of a view. Any thread may call it while the store is open.
 struct view_stage_counts view_work(struct store *s, const char *view);

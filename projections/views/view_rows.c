@@ -131,11 +131,11 @@ enum view_collation view_collation_named(const char *name)
 {
     if (name == NULL)
         return VIEW_BINARY;
-    if (strcasestr(name, "nocase") != NULL)
+    if (strcasecmp(name, "nocase") == 0)
         return VIEW_NOCASE;
-    if (strcasestr(name, "rtrim") != NULL)
+    if (strcasecmp(name, "rtrim") == 0)
         return VIEW_RTRIM;
-    return strcasestr(name, "_leat_decimal") != NULL ? VIEW_DECIMAL : VIEW_BINARY;
+    return strcasecmp(name, "_leat_decimal") == 0 ? VIEW_DECIMAL : VIEW_BINARY;
 }
 
 // Returns the one spelling of all equal values, apart from the case of letters.

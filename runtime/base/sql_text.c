@@ -116,6 +116,26 @@ bool sql_is_punct(struct sql_token t, char c)
     return t.kind == SQL_PUNCT && t.text.p[0] == (uint8_t)c;
 }
 
+bool sql_is_any(struct sql_token t, const char *list)
+{
+    while ((t.kind == SQL_WORD || t.kind == SQL_PUNCT) && *list != '\0') {
+        size_t n = strcspn(list, " ");
+
+        if (n == t.text.n && strncasecmp(list, (const char *)t.text.p, n) == 0)
+            return true;
+        list += n + (list[n] == ' ');
+    }
+    return false;
+}
+
+bool sql_is_alias(struct sql_token t)
+{
+    return (t.kind == SQL_WORD || t.kind == SQL_NAME || t.kind == SQL_STRING) &&
+           !sql_is_any(t, "on using where group having order limit union intersect except join "
+                          "left right full inner outer cross natural window from as not indexed "
+                          "set offset returning");
+}
+
 char *sql_name(struct sql_token t, struct arena *a)
 {
     char *s, *to;
@@ -167,4 +187,60 @@ struct bytes sql_without_end(struct bytes sql)
         if (!sql_is_punct(t, ';'))
             n = (size_t)(t.text.p + t.text.n - sql.p);
     return bytes_of(sql.p, n);
+}
+
+bool sql_has_parameter(struct bytes sql, struct bytes name)
+{
+    struct sql_token t, before = {0};
+    struct sql_lexer l;
+
+    sql_lexer_init(&l, sql);
+    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t)
+        if (sql_is_any(before, ": @") && bytes_eq(t.text, name))
+            return true;
+    return false;
+}
+
+bool sql_same_tokens(const char *x, const char *y)
+{
+    struct sql_lexer l, m;
+
+    sql_lexer_init(&l, bytes_str(x));
+    sql_lexer_init(&m, bytes_str(y));
+    for (;;) {
+        struct sql_token s = sql_next(&l), t = sql_next(&m);
+
+        if (s.kind == SQL_END || s.kind == SQL_BAD || s.kind != t.kind)
+            return s.kind == t.kind;
+        if (!bytes_eq(s.text, t.text))
+            return false;
+    }
+}
+
+const uint8_t *sql_after(struct bytes sql, const char *token, const char *next)
+{
+    struct sql_token t, before = {0};
+    struct sql_lexer l;
+
+    sql_lexer_init(&l, sql);
+    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t)
+        if (next == NULL ? sql_is_any(t, token) : sql_is_any(before, token) && sql_is_any(t, next))
+            return l.p;
+    return NULL;
+}
+
+const char *sql_unquoted(struct bytes sql, struct arena *a)
+{
+    struct buf out = BUF_EMPTY;
+    struct sql_lexer l;
+    struct sql_token t;
+
+    sql_lexer_init(&l, sql);
+    for (const uint8_t *end = l.p; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD;
+         end = l.p) {
+        if (t.text.p > end && out.n > 0)
+            buf_append_byte(&out, ' ');
+        buf_append_bytes(&out, t.kind == SQL_NAME ? bytes_str(sql_name(t, a)) : t.text);
+    }
+    return arena_move_str(a, &out);
 }

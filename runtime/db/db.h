@@ -219,9 +219,6 @@ struct db_access {
     const char *table;
     const char *column;
     const char *via; // the view through which it happens, or NULL
-    // No column is read, so SQLite does not say whether `table` is a common table expression. Such
-    // a read cannot be refused.
-    bool may_be_cte;
 };
 
 // Asked while a statement is prepared; false refuses it. Everything that has no kind above is

@@ -160,15 +160,6 @@ static int ask(struct db *db, enum db_access_kind kind, const char *table, const
     return table != NULL && db->policy.may(db->policy.ctx, &a) ? SQLITE_OK : SQLITE_DENY;
 }
 
-static int report_unread(struct db *db, const char *name, const char *via)
-{
-    struct db_access a = {
-        .kind = DB_ACCESS_READ, .table = name, .column = "", .via = via, .may_be_cte = true};
-
-    (void)db->policy.may(db->policy.ctx, &a);
-    return SQLITE_OK;
-}
-
 static int on_authorize(void *ctx, int action, const char *a1, const char *a2, const char *dbname,
                         const char *via)
 {
@@ -186,7 +177,8 @@ static int on_authorize(void *ctx, int action, const char *a1, const char *a2, c
         // The columns of a table-valued function are not a table's.
         if (strcmp(a1, "json_each") == 0 || strcmp(a1, "json_tree") == 0)
             return SQLITE_OK;
-        return dbname != NULL ? ask(db, DB_ACCESS_READ, a1, a2, via) : report_unread(db, a1, via);
+        // Without a database, the name may be that of a CTE, and none of its columns is read.
+        return dbname != NULL ? ask(db, DB_ACCESS_READ, a1, a2, via) : SQLITE_OK;
     case SQLITE_FUNCTION:
         return function_allowed(a2) ? SQLITE_OK : SQLITE_DENY;
     case SQLITE_INSERT:

@@ -9,7 +9,7 @@
 
 #include "projections/views/view_refresh.h"
 #include "projections/sql/sql_types.h"
-#include "runtime/base/sql_text.h"
+#include "runtime/plan/sql/sql_outline.h"
 
 struct plan_checker {
     struct db *db;
@@ -45,22 +45,9 @@ static const char *stored_table(const struct view_stage *s, const char *name)
 // Returns the stored table that `alias` stands for in `sql`, or NULL for a subquery.
 static const char *table_of_alias(struct plan_checker *c, const char *sql, const char *alias)
 {
-    const char *table = NULL;
-    bool in_from = false;
-    struct sql_lexer l;
-    struct sql_token x;
+    struct sql_tables reads = sql_tables_read(bytes_str(sql), NULL, NULL, &c->arena);
 
-    sql_lexer_init(&l, bytes_str(sql));
-    while ((x = sql_next(&l)).kind != SQL_END && x.kind != SQL_BAD) {
-        const char *name = x.kind == SQL_WORD || x.kind == SQL_NAME ? sql_name(x, &c->arena) : "";
-        if (sql_is(x, "as"))
-            continue;
-        if (table != NULL && strcasecmp(name, alias) == 0)
-            return table;
-        table = in_from ? stored_table(c->stage, name) : NULL;
-        in_from = sql_is(x, "from") || sql_is(x, "join") || sql_is_punct(x, ',');
-    }
-    return stored_table(c->stage, alias);
+    return stored_table(c->stage, sql_tables_resolve(&reads, alias));
 }
 
 // Returns the alias that a line of the plan reads in full, or NULL. That includes a search that

@@ -73,7 +73,6 @@ static bool ignores_peers(const struct sql_expr *call)
 {
     static const char *const by_position[] = {"row_number", "ntile", "lag", "lead"};
     static const char *const by_peers[] = {"rank", "dense_rank", "percent_rank", "cume_dist"};
-    const char *frame = call->over->frame;
 
     for (size_t i = 0; i < ARRAY_LEN(by_position); i++)
         if (strcmp(call->op, by_position[i]) == 0)
@@ -81,8 +80,7 @@ static bool ignores_peers(const struct sql_expr *call)
     for (size_t i = 0; i < ARRAY_LEN(by_peers); i++)
         if (strcmp(call->op, by_peers[i]) == 0)
             return false;
-    return frame != NULL && strncasecmp(frame + strspn(frame, " "), "rows", 4) == 0 &&
-           strcasestr(frame, "ties") == NULL && strcasestr(frame, "group") == NULL;
+    return call->over->counts_rows && !call->over->excludes_peers;
 }
 
 bool planner_order_window(struct planner *p, struct sql_expr *call, struct planner_terms ties)

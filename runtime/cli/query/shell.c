@@ -39,7 +39,7 @@ static bool has_param(const struct query_spec *q, struct bytes name)
 static void inherit_params(const struct shell *s, const char *sql, struct query_spec *q)
 {
     for (size_t i = 0; i < s->given.n_params && q->n_params < QUERY_SPEC_PARAMS_MAX; i++) {
-        if (query_uses_param(bytes_str(sql), s->given.names[i]) &&
+        if (sql_has_parameter(bytes_str(sql), s->given.names[i]) &&
             !has_param(q, s->given.names[i])) {
             q->names[q->n_params] = s->given.names[i];
             q->texts[q->n_params++] = s->given.texts[i];

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests SQL over dates and decimals that are stored as strings."""
+"""Tests SQL over dates and decimals that are stored as strings, and views in other programs."""
 import json
 import shutil
 import sqlite3
@@ -250,7 +250,7 @@ class StoredText(unittest.TestCase):
         with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
             self.assertEqual(db.execute("select * from large").fetchall(), [(1,)])
             for view in "doubled", "summed":
-                with self.assertRaisesRegex(sqlite3.OperationalError, "no such function"):
+                with self.assertRaisesRegex(sqlite3.OperationalError, "no such table"):
                     db.execute(f"select * from {view}")
 
     def test_a_query_during_the_first_start_says_so(self) -> None:
@@ -262,6 +262,82 @@ class StoredText(unittest.TestCase):
                 db.execute("pragma journal_mode = wal")
                 done = leat("query", "j", "select 1", "--data", data, code=None)
         self.assertIn("has not finished its first start", " ".join(done.err.split()))
+
+
+VIEWS = """
+job "j" { edition = 4 }
+from "in" :into(table "t" [[ id integer primary key, amount decimal(10,2), at time, town text ]])
+from "ask" :map(function(_, ctx) return ctx.db:sql("select max(id) as id from days")[1] end)
+  :into(table "seen" "id integer primary key")
+view "large" "select id from t where amount > 10"
+view "days" "select id, date(at) as day, (select count(*) from t) from t where amount > 10"
+view "towns" "select id from t where lower(town) = 'évry'"
+view "ids" "select id from t"
+view "unanalyzed" "select day from main.days where id in ids"
+view("kept", "select id, day from days", { materialized = true, full_scan = true })
+"""
+
+
+class StoredViews(unittest.TestCase):
+    """A view has the same rows in every program, or the file does not have it."""
+
+    def setUp(self) -> None:
+        self.server = Server("--topic", "in=1", "--topic", "ask=1")
+        self.addCleanup(self.server.close)
+        self.job = self.server.file("job.lua", VIEWS)
+        self.server.args.insert(0, self.job)
+        self.server.start()
+        self.send("in", {"id": 1, "amount": "12.50", "at": AT, "town": "Évry"},
+                  {"id": 2, "amount": "3.05", "at": AT})
+
+    def send(self, topic: str, *records: dict) -> None:
+        position = self.server.produce(topic, *records)
+        self.server.leat("query", "j", "select 1", "--min-position", position, "--wait", "60s")
+
+    def rows(self, sql: str) -> list:
+        return json.loads(self.server.leat("query", "j", sql, "--json").out)
+
+    def outside(self, sql: str) -> list:
+        with closing(sqlite3.connect(Path(self.server.data, "jobs", "j", "1.db"))) as db:
+            return db.execute(sql).fetchall()
+
+    def stored(self) -> list:
+        return self.outside("select name from sqlite_schema where type = 'view'"
+                            " and name not glob '_leat*' order by 1")
+
+    def test_only_leat_reads_a_view_that_needs_its_functions(self) -> None:
+        self.assertEqual(self.stored(), [("ids",), ("large",)])
+        self.assertEqual(self.outside("select * from large"), [(1,)])
+        day = [{"day": "2026-03-05"}]
+        for sql in ("select day from days", "select day from main.days d", "select day from kept",
+                    "select * from unanalyzed", "select day from days natural join towns",
+                    "with t as (select 7 as id) select day from days where id in ids",
+                    "with days as (select day from main.days) select * from days"):
+            self.assertEqual(self.rows(sql), day, sql)
+        self.assertEqual(self.rows("select (select id from towns)"),
+                         [{"(select id from towns)": 1}])
+        self.assertEqual(self.rows("select * from days")[0]["(select count(*) from t)"], 2)
+        self.send("ask", {})
+        self.assertEqual(self.rows("select id from seen"), [{"id": 1}])
+        self.assertEqual(self.rows("select cast(amount as clob) as a from t where id = 1"),
+                         [{"a": "12.50"}])
+
+    def test_only_explain_says_why(self) -> None:
+        absent = json.loads(leat("explain", self.job, "--json").out)["absent_views"]
+        self.assertEqual([v["name"] for v in absent], ["days", "towns", "unanalyzed"])
+        self.assertIn("view unanalyzed  not in the SQLite file: it reads view days",
+                      leat("explain", self.job).out)
+        done = leat("check", self.job)
+        self.assertNotIn("towns", done.out + done.err)
+
+    def test_the_unconverted_view_of_an_earlier_release_is_dropped(self) -> None:
+        self.server.terminate()
+        self.outside("create view days as select id, date(at) as day, 0 from t where amount > 10")
+        done = leat("query", "j", "select id from days", "--json", "--data", self.server.data)
+        self.assertEqual(json.loads(done.out), [{"id": 1}])
+        self.server.start()
+        self.send("in", {"id": 3})
+        self.assertEqual(self.stored(), [("ids",), ("large",)])
 
 
 if __name__ == "__main__":

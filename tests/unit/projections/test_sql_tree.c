@@ -220,6 +220,44 @@ static void stars_omit_hidden_columns(void **state)
 
 #define TREE_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static const char *test_view(const void *ctx, const char *name)
+{
+    (void)ctx;
+    return strcmp(name, "v") == 0 ? "select * from a, v" : NULL;
+}
+
+static void tables_are_found_without_a_schema(void **state)
+{
+    static const char *const cases[][2] = {
+        {"select a, (select 1 from b) from c d, main.\"e\" join (f, 'g') using (h)", "b c e f g "},
+        {"select x is distinct from y, :from z from a where x in b and y in (c, d)", "a b "},
+        {"select 1 from a join b on a.window = b.with, c window w as (), u as ()", "a b c "},
+        {"with a as (select * from b), b (x) as (select 1 from main.a) select * from b", "a "},
+        {"select * from (with a as (select 1) select * from a), a, json_each(b)", "a "},
+        {"update or ignore a set x = 1, y = 2 from b, c returning x, y", "a b c "},
+        {"insert into a (x) select 1 from b where 1 on conflict do update set x = 1, y = 2",
+         "a b "},
+        {"select count(*) from v", "v a v "},
+        {"with v as (select 1) select * from v", ""},
+        {"select * from (a", "a all"},
+        {"select * from a where x = '", "a all"},
+    };
+    struct arena a = {0};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct sql_tables t = sql_tables_read(bytes_str(cases[i][0]), test_view, NULL, &a);
+        const char *names = "";
+
+        for (int k = 0; k < t.n; k++)
+            if (!t.uses[k].is_shadowed)
+                names = arena_printf(&a, "%s%s ", names, t.uses[k].name);
+        assert_string_equal(arena_printf(&a, "%s%s", names, t.is_all ? "all" : ""), cases[i][1]);
+        assert_int_equal(sql_tables_include(&t, "other"), t.is_all);
+    }
+    arena_deinit(&a);
+}
+
 int suite_sql_tree(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +266,7 @@ int suite_sql_tree(void)
         TREE_TEST(structure_is_resolved),
         TREE_TEST(json_stays_json_through_subqueries),
         TREE_TEST(stars_omit_hidden_columns),
+        cmocka_unit_test(tables_are_found_without_a_schema),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
