@@ -215,7 +215,7 @@ const struct column *sql_expr_origin(const struct sql_expr *x)
 }
 
 // Applies SQLite's rule, by which the first of these parts that the type's name contains decides.
-static const char *affinity_of_type(const char *type)
+const char *sql_type_affinity(const char *type)
 {
     static const struct {
         const char *part, *affinity;
@@ -233,7 +233,7 @@ const char *sql_expr_affinity(const struct sql_expr *x)
     if (x->kind == EXPR_COLLATE)
         return sql_expr_affinity(x->args[0]);
     if (x->kind == EXPR_CAST)
-        return affinity_of_type(x->op);
+        return sql_type_affinity(x->op);
     if (x->kind == EXPR_SUBQUERY) // SQLite asks the last part here, but the first one in FROM
         return sql_expr_affinity(x->select->parts[x->select->n_parts - 1]->results[0].expr);
     if (x->kind != EXPR_COLUMN)
@@ -243,7 +243,7 @@ const char *sql_expr_affinity(const struct sql_expr *x)
     if (x->from->kind == FROM_SELECT)
         return sql_expr_affinity(x->from->select->parts[0]->results[x->column].expr);
     const struct column *c = table_column(x);
-    return c == NULL || c->type == LOGICAL_ANY ? "" : affinity_of_type(logical_storage(c->type));
+    return c == NULL || c->type == LOGICAL_ANY ? "" : sql_type_affinity(logical_storage(c->type));
 }
 
 // Returns the collation in the column's definition, in lower case, or NULL.
