@@ -29,10 +29,6 @@
 
 #include <stdio.h>
 
-// The name of a flag in the job database, set once records have waited in this join. If `wait` is
-// later removed from the job, the queue is still opened, and drained immediately.
-#define WAITED_NUMBER "waited:%s"
-
 // The header of a queue item, before the key and the event.
 struct item_header {
     int64_t at, time;
@@ -87,12 +83,9 @@ static void find_writers(struct join *j, const struct plan *p)
 
 int join_wait_open(struct join *j, struct err *e)
 {
-    char name[512];
     int64_t waited;
-    int rc;
+    int rc = run_number_get(j->op.run, NUMBER(WAITED, j->op.node->id), &waited, e);
 
-    snprintf(name, sizeof name, WAITED_NUMBER, j->op.node->id);
-    rc = run_number_get(j->op.run, name, &waited, e);
     if (rc < 0 || (rc == 0 && !join_waits(j->op.node)))
         return rc;
     find_writers(j, run_plan(j->op.run));
@@ -251,12 +244,9 @@ int64_t join_wait_writer_horizon(const struct operator *o, int writer)
 
 int join_wait_flush(struct join *j, struct err *e)
 {
-    char name[512];
     int rc = 0;
 
-    if (j->queue.at.stored < j->queue.at.tail) {
-        snprintf(name, sizeof name, WAITED_NUMBER, j->op.node->id);
-        rc = run_number_put(j->op.run, name, 1, e);
-    }
+    if (j->queue.at.stored < j->queue.at.tail)
+        rc = run_number_put(j->op.run, NUMBER(WAITED, j->op.node->id), 1, e);
     return rc == 0 ? queue_flush(&j->queue, e) : rc;
 }

@@ -74,7 +74,7 @@ static int process_open(struct operator *o, struct err *e)
     p->pending_mode = pending_mode(o);
     state_edits_init(&p->drafts, &p->keyed);
     ASSERT(settings_of(o->node)->on != NULL);
-    rc = run_number_get(o->run, arena_printf(&p->arena, GENERATION_NUMBER "%s", o->node->id),
+    rc = run_number_get(o->run, NUMBER(GENERATION, o->node->id),
                         &generation, e);
     if (rc < 0)
         return rc;

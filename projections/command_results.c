@@ -7,10 +7,6 @@
 #include "runtime/db/db_query.h"
 
 #define PARKED_COMMANDS "_leat_parked WHERE entry = '" COMMANDS_ENTRY "'"
-#define REFUSED_COUNT "entity:refused"
-#define REFUSED_OFFSET "entity:refused_offset"
-#define REFUSED_RESULT "entity:refused_result"
-#define NUMBER(name) "(SELECT value FROM _leat_numbers WHERE name = '" name "')"
 #define KEY_REUSED_DETAIL "the idempotency key was used for a different command"
 
 static struct bytes or_empty(struct bytes s)
@@ -242,12 +238,12 @@ static int count_refusal(struct store *store, const struct stored_result *r, str
     int64_t id = rc == 1 ? db_column_int(s, 0) : 0;
     db_reset(s);
     if (rc >= 0)
-        rc = store->ops->number_get(store, REFUSED_COUNT, &count, e);
+        rc = store->ops->number_get(store, NUMBER(REFUSED_COUNT), &count, e);
     if (rc >= 0)
-        rc = store->ops->number_put(store, REFUSED_COUNT, count + 1, e);
+        rc = store->ops->number_put(store, NUMBER(REFUSED_COUNT), count + 1, e);
     if (rc == 0)
-        rc = store->ops->number_put(store, REFUSED_OFFSET, r->offset, e);
-    return rc == 0 ? store->ops->number_put(store, REFUSED_RESULT, id, e) : rc;
+        rc = store->ops->number_put(store, NUMBER(REFUSED_OFFSET), r->offset, e);
+    return rc == 0 ? store->ops->number_put(store, NUMBER(REFUSED_RESULT), id, e) : rc;
 }
 
 static int read_refusals(struct store *store, struct refusals *out, struct err *e)
@@ -255,14 +251,14 @@ static int read_refusals(struct store *store, struct refusals *out, struct err *
     static const char last[] =
         "SELECT expires_at, iif(offset = ?1, code || coalesce(': ' || detail, ''),"
         " 'key_reused: " KEY_REUSED_DETAIL "')"
-        " FROM _leat_results WHERE id = " NUMBER(REFUSED_RESULT);
+        " FROM _leat_results WHERE id = " NUMBER_SQL("main", REFUSED_RESULT, "NULL");
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s = NULL;
 
     *out = (struct refusals){0};
-    int rc = store->ops->number_get(store, REFUSED_COUNT, &out->count, e);
+    int rc = store->ops->number_get(store, NUMBER(REFUSED_COUNT), &out->count, e);
     if (rc == 1)
-        rc = store->ops->number_get(store, REFUSED_OFFSET, &out->offset, e);
+        rc = store->ops->number_get(store, NUMBER(REFUSED_OFFSET), &out->offset, e);
     if (rc == 1)
         rc = db_query_first(jf->db, last, DB_ARGS(db_int(out->offset)), &s, e);
     if (rc == 1) {
@@ -316,25 +312,6 @@ static int last_shared_id(struct jobfile *jf, struct db *primary, int64_t *id, s
     return db_query_run(jf->db, "DELETE FROM _leat_results", NULL, e);
 }
 
-static int copy_refusals(struct store *store, struct db *primary, struct err *e)
-{
-    static const char *const names[] = {REFUSED_COUNT, REFUSED_OFFSET, REFUSED_RESULT};
-    int rc = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(names) && rc == 0; i++) {
-        struct db_stmt *s = NULL;
-
-        rc = db_query_first(primary, "SELECT value FROM _leat_numbers WHERE name = ?1",
-                            DB_ARGS(db_str(names[i])), &s, e);
-        if (rc == 1)
-            rc = store->ops->number_put(store, names[i], db_column_int(s, 0), e);
-        else if (rc == 0)
-            rc = store->ops->number_drop(store, names[i], e);
-        db_stmt_free(s);
-    }
-    return rc;
-}
-
 int command_results_copy(struct store *store, struct db *primary, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
@@ -348,7 +325,7 @@ int command_results_copy(struct store *store, struct db *primary, struct err *e)
         return rc;
     rc = jf_error(jf, last_shared_id(jf, primary, &after, e), e);
     if (rc == 0)
-        rc = copy_refusals(store, primary, e);
+        rc = jf_error(jf, numbers_follow(jf->db, primary, TRANSFER_COPY, e), e);
     if (rc == 0)
         rc = db_query_first(primary, "SELECT * FROM _leat_results WHERE id > ?1 ORDER BY id",
                             DB_ARGS(db_int(after)), &s, e);

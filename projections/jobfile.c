@@ -255,6 +255,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = view_maintenance_open(jf, e);
     if (rc == 0)
         rc = view_upgrade_build(jf, e);
+    if (rc == 0)
+        rc = numbers_check(jf->db, e);
     if (rc == 0 && n > 0 && jf->path != NULL)
         rc = earlier_release_reconcile(jf->db, e);
     if (rc == 0)
@@ -403,6 +405,8 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
     rc = wide_functions_install(jf->db, e);
     if (rc == 0)
         rc = sum_range_install(jf->db, e);
+    if (rc == 0)
+        rc = numbers_define_function(jf->db, e);
     if (rc == 0)
         rc = set_up(jf, o, from, e);
     if (rc == 0)
@@ -642,6 +646,7 @@ void jobfile_close(struct store *s)
     heap_free(jf->added);
     hashmap_deinit(&jf->positions);
     hashmap_deinit(&jf->marks);
+    buf_deinit(&jf->number_name);
     arena_deinit(&jf->arena);
     arena_deinit(&jf->scratch);
     heap_free(jf);

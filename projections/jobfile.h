@@ -75,7 +75,6 @@ int jobfile_may_open(const struct plan *p, const struct jobfile_options *o,
                      struct err *e) LEAT_CHECKED;
 // Whether the file's job has read or made anything. Read-only, as jobfile_compare.
 int jobfile_used(const char *path, bool *used, struct err *e) LEAT_CHECKED;
-#define JOBFILE_MUTED MUTED_NUMBER // the number that a file has if it has ever muted an output
 // Whether the file's job has ever published a record, is about to, or has muted one.
 int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHECKED;
 // Tests whether it has written to a topic of this name. A file that cannot be read has not.

@@ -12,6 +12,7 @@
 
 #include "projections/tables/ddl.h"
 #include "projections/jobfile.h"
+#include "projections/stored_numbers.h"
 #include "projections/time_travel_journal.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/hashmap.h"
@@ -129,12 +130,7 @@
                      " ORDER BY id LIMIT ?2) AND expires_at <= ?1"                                 \
                      " AND id < (SELECT max(id) FROM _leat_results)")                              \
     X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY id LIMIT 1")                   \
-    X(NUMBER_GET, "SELECT value FROM _leat_numbers WHERE name = ?1")                               \
-    X(CORRECTIONS_FOLLOW, "UPDATE _leat_numbers SET value = ?1"                                    \
-                          " WHERE name = 'corrections-commit' AND value = ?1 - 1")                 \
-    X(NUMBER_DROP, "DELETE FROM _leat_numbers WHERE name = ?1")                                    \
-    X(NUMBER_PUT, "INSERT OR ABORT INTO _leat_numbers VALUES (?1, ?2)"                             \
-                  " ON CONFLICT DO UPDATE SET value = excluded.value")
+    NUMBER_STATEMENTS(X)
 
 enum jf_statement {
 #define X(name, sql) JF_##name,
@@ -199,6 +195,7 @@ struct jobfile {
     struct db_lock lock;
     const struct plan *plan;
     struct arena arena;   // memory that lives as long as the file is open
+    struct buf number_name; // the name that a statement of stored_numbers.c has bound
     struct arena scratch; // memory that lives for one verb
     struct ddl ddl;
     // The job file whose table definitions are reused; NULL: this one has checked its own.
@@ -372,10 +369,10 @@ int schema_scan(struct store *s, int (*each)(void *arg, const struct store_schem
                 struct err *e);
 int schema_keep(struct store *s, const struct store_schema *x, struct err *e);
 
-// stored_integers.c
-int number_get(struct store *s, const char *name, int64_t *v, struct err *e);
-int number_put(struct store *s, const char *name, int64_t v, struct err *e);
-int number_drop(struct store *s, const char *name, struct err *e);
+// stored_numbers.c
+int number_get(struct store *s, struct number_key key, int64_t *v, struct err *e);
+int number_put(struct store *s, struct number_key key, int64_t v, struct err *e);
+int number_drop(struct store *s, struct number_key key, struct err *e);
 
 // compare.c
 // Reads the stored plan for a comparison with `p`. Edits that cannot change results do not show.

@@ -3,35 +3,39 @@
 
 #include "projections/jobfile_internal.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/routing.h"
 
 struct listing {
     void (*each)(void *arg, const char *topic);
     void *arg;
-    struct buf name;
 };
 
-static int list_topic(void *arg, struct db_stmt *s)
+// Leaves out the patterns, whose counts are stored in the same way.
+static void list_topic(void *arg, const char *topic)
 {
-    struct listing *l = arg;
+    const struct listing *l = arg;
 
-    buf_clear(&l->name);
-    buf_append_bytes(&l->name, db_column_text(s, 0));
-    l->each(l->arg, buf_cstr(&l->name));
+    if (strchr(topic, '*') == NULL)
+        l->each(l->arg, topic);
+}
+
+static int list_relayed(void *arg, struct db_stmt *s)
+{
+    list_topic(arg, (const char *)db_column_text(s, 0).p);
     return 0;
+}
+
+static int list_topics(struct db *db, struct listing *l, struct err *e)
+{
+    int rc = db_each(db, "SELECT DISTINCT topic FROM _leat_relay", NULL, list_relayed, l, e);
+
+    return rc != 0 ? rc : numbers_each(db, NUMBER_ROUTED, list_topic, l, e);
 }
 
 int routed_topic_names(struct store *shadow, struct primary_file *primary,
                        void (*each)(void *arg, const char *topic), void *arg, struct err *e)
 {
-    static const char sql[] = "SELECT topic FROM _leat_relay UNION"
-                              " SELECT substr(name, length('" ROUTED "') + 1) FROM _leat_numbers"
-                              " WHERE name GLOB '" ROUTED "*' AND instr(name, '*') = 0";
-    struct listing l = {each, arg, BUF_EMPTY};
-    int rc = db_each(jobfile_of(shadow)->db, sql, NULL, list_topic, &l, e);
+    struct listing l = {each, arg};
+    int rc = list_topics(jobfile_of(shadow)->db, &l, e);
 
-    if (rc == 0)
-        rc = db_each(primary_file_db(primary), sql, NULL, list_topic, &l, e);
-    buf_deinit(&l.name);
-    return rc;
+    return rc != 0 ? rc : list_topics(primary_file_db(primary), &l, e);
 }

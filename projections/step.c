@@ -231,13 +231,9 @@ static int check_owner(struct jobfile *jf, struct err *e)
 // Keeps a queue of corrections valid (engine/deploy/corrections.h). Older releases do not.
 static int follow_corrections(struct jobfile *jf, int64_t id, struct err *e)
 {
-    struct db_stmt *s;
-    int rc = jf_own(jf, JF_CORRECTIONS_FOLLOW, &s, e);
+    const char *name = number_key_name(NUMBER(CORRECTIONS_COMMIT), NULL);
 
-    if (rc < 0)
-        return rc;
-    db_bind_int(s, 1, id);
-    return db_run(s, e);
+    return jf_run(jf, JF_NUMBER_ADVANCE, DB_ARGS(db_str(name), db_int(id)), e);
 }
 
 static int add_commit_row(struct jobfile *jf, const struct store_commit *c, int64_t id,

@@ -347,11 +347,11 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
     for (size_t i = 0; i < to->n_repeats && rc == 0; i++)
         rc = run_on_repeat(jf, JF_REPEAT_ADD, to->repeats[i], ++n, e);
     if (rc == 0)
-        rc = db_query_run(jf->db,
-                          "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT
-                          "', min(count(*), ?1 + coalesce((SELECT value FROM _leat_numbers"
-                          " WHERE name = '" REPEATS_LEFT "'), 0)) FROM _leat_repeats",
-                          DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
+        rc = db_query_run(
+            jf->db,
+            NUMBER_PUT_SQL(REPEATS_LEFT, "NULL") "min(count(*), ?1 + coalesce(" NUMBER_SQL(
+                "main", REPEATS_LEFT, "NULL") ", 0)) FROM _leat_repeats",
+            DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
     return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
 

@@ -248,13 +248,11 @@ static bool has_number(const struct key_spellings *s, int part)
     return part == s->n_parts || s->parts[part].is_watched;
 }
 
-// Returns the name of a part's number, which the caller frees.
-static char *number_name(const struct key_spellings *s, int part)
+static struct number_key number_of_part(const struct key_spellings *s, int part)
 {
     const char *id = s->op->node->id;
 
-    return part == s->n_parts ? heap_printf("key-spellings-bits:%s", id)
-                              : heap_printf("key-spellings-%d:%s", part, id);
+    return part == s->n_parts ? NUMBER(KEY_SPELLING_BITS, id) : NUMBER(KEY_SPELLING, id, part);
 }
 
 // Returns 1 if the job file has any of the operator's numbers, 0 if it has none, or an error.
@@ -263,11 +261,9 @@ static int find_any_number(const struct key_spellings *s, struct err *e)
     int rc = 0;
 
     for (int i = s->n_parts; i >= 0 && rc == 0; i--) {
-        char *name = number_name(s, i);
         int64_t stored;
 
-        rc = has_number(s, i) ? run_number_get(s->op->run, name, &stored, e) : 0;
-        heap_free(name);
+        rc = has_number(s, i) ? run_number_get(s->op->run, number_of_part(s, i), &stored, e) : 0;
     }
     return rc;
 }
@@ -298,9 +294,9 @@ int key_spellings_sampled(struct key_spellings *s, const struct value *parts)
 static int flush_number(struct key_spellings *s, int part, struct err *e)
 {
     bool is_bits = part == s->n_parts;
-    char *name = number_name(s, part);
+    struct number_key key = number_of_part(s, part);
     int64_t stored = 0;
-    int rc = run_number_get(s->op->run, name, &stored, e);
+    int rc = run_number_get(s->op->run, key, &stored, e);
     struct key_spelling earlier = part_unpack((uint64_t)stored);
 
     if (rc > 0 && is_bits)
@@ -313,8 +309,7 @@ static int flush_number(struct key_spellings *s, int part, struct err *e)
     if (s->warning.kind != NULL)
         now = 0;
     if (rc >= 0 && (now != stored || (is_bits && rc == 0)))
-        rc = run_number_put(s->op->run, name, now, e);
-    heap_free(name);
+        rc = run_number_put(s->op->run, key, now, e);
     return rc < 0 ? rc : 0;
 }
 

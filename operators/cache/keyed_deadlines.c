@@ -13,10 +13,6 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/deadline_shift.h"
 
-// This prefix and an operator's id name a number in the job database. It says that the operator has
-// an index, which must still be served if its code no longer sets deadlines.
-#define INDEX_NUMBER "deadlines:"
-
 int keyed_deadlines_open(struct keyed *k, const char *const *names, struct err *e)
 {
     struct operator *o = k->op;
@@ -27,8 +23,7 @@ int keyed_deadlines_open(struct keyed *k, const char *const *names, struct err *
         return 0;
     o->has_deadlines = plan_node_has(o->node, TRAIT_DEADLINES);
     if (!o->has_deadlines)
-        rc = run_number_get(o->run, arena_printf(&k->arena, INDEX_NUMBER "%s", o->node->id),
-                            &unused, e);
+        rc = run_number_get(o->run, NUMBER(DEADLINE_INDEX, o->node->id), &unused, e);
     o->has_deadlines = o->has_deadlines || rc == 1;
     if (!o->has_deadlines)
         return rc;
@@ -93,7 +88,7 @@ int keyed_deadlines_flush(struct keyed *k, struct err *e)
         return rc;
     run_undo_bytes(r, &k->index_noted, sizeof k->index_noted);
     k->index_noted = true;
-    return run_number_put(r, arena_printf(&k->arena, INDEX_NUMBER "%s", k->op->node->id), 1, e);
+    return run_number_put(r, NUMBER(DEADLINE_INDEX, k->op->node->id), 1, e);
 }
 
 int keyed_deadlines_resume(struct keyed *k, const struct keyed_entry *x, struct err *e)

@@ -463,7 +463,7 @@ int lanes_know(struct lanes *b, struct err *e)
     if (b->known)
         return 0;
     b->next_seq = 0;
-    rc = run_number_get(b->op->run, b->number, &b->next_seq, e);
+    rc = run_number_get(b->op->run, NUMBER(ARRIVAL, b->op->node->id), &b->next_seq, e);
     b->stored_seq = b->next_seq;
     if (rc >= 0)
         rc = run_states(b->op->run)->ops->first(b->state, lanes_alive_from(b), INT64_MAX, &first,
@@ -613,7 +613,7 @@ int lanes_flush_seq(struct lanes *b, struct err *e)
         return 0;
     run_undo_bytes(b->op->run, &b->stored_seq, sizeof(b->stored_seq));
     b->stored_seq = b->next_seq;
-    return run_number_put(b->op->run, b->number, b->next_seq, e);
+    return run_number_put(b->op->run, NUMBER(ARRIVAL, b->op->node->id), b->next_seq, e);
 }
 
 int lanes_flush(struct lanes *b, struct err *e)
@@ -698,7 +698,6 @@ int lanes_open(struct lanes *b, struct operator *o, const struct lanes_spec *spe
     b->op = o;
     b->spec = *spec;
     b->purged_to = INT64_MIN;
-    b->number = heap_printf("arrival:%s", o->node->id);
     b->heap.is_before = is_before;
     if (spec->n_key > LANES_PARTS_MAX)
         return err_set(e, LEAT_EINVAL, "a key has at most %d parts", LANES_PARTS_MAX);
@@ -715,6 +714,5 @@ void lanes_close(struct lanes *b)
         return;
     clear(b);
     heap_free(b->dirty);
-    heap_free(b->number);
     buf_deinit(&b->scratch);
 }

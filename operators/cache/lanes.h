@@ -89,7 +89,6 @@ struct lanes {
     int64_t purged_to;  // rows with a lower lane_record.window have all been deleted
     bool resumed;       // a failed record had delayed the record that lanes_next returned
     int64_t resumed_at; // the watermark just before a delayed record was due, if `resumed`
-    char *number;       // name under which next_seq is stored with run_number_put
     struct buf scratch;
 };
 

@@ -524,10 +524,10 @@ int record_blocks_write(struct record_blocks *b, struct err *e)
             rc = write_block(b, k, e);
     }
     if (rc == 0 && b->n_live != b->stored_live)
-        rc = run_number_put(op->run, b->number, b->n_live, e);
+        rc = run_number_put(op->run, NUMBER(BUFFERED, op->node->id), b->n_live, e);
     b->stored_live = b->n_live;
     if (rc == 0 && b->n_blocks > 0 && alive != b->stored_alive) {
-        rc = run_number_put(op->run, b->alive_number, alive, e);
+        rc = run_number_put(op->run, NUMBER(EXPIRED, op->node->id), alive, e);
         b->stored_alive = alive;
     }
     b->has_parked_record = op->has_parked;
@@ -637,11 +637,11 @@ int record_blocks_load(struct record_blocks *b, struct err *e)
     struct loading l = {.blocks = b, .err = e};
 
     ASSERT(b->n_blocks == 0 && b->lanes->known);
-    int rc = run_number_get(run, b->number, &b->stored_live, e);
+    int rc = run_number_get(run, NUMBER(BUFFERED, b->lanes->op->node->id), &b->stored_live, e);
 
     b->stored_alive = INT64_MIN;
     if (rc >= 0)
-        rc = run_number_get(run, b->alive_number, &b->stored_alive, e);
+        rc = run_number_get(run, NUMBER(EXPIRED, b->lanes->op->node->id), &b->stored_alive, e);
     if (rc >= 0)
         rc = run_states(run)->ops->scan(b->state, INT64_MIN, INT64_MAX, load_piece, &l, e);
     if (rc == 0)
@@ -678,8 +678,6 @@ int record_blocks_open(struct record_blocks *b, struct lanes *lanes, struct err 
     b->lanes = lanes;
     b->heap.is_before = is_before;
     b->id = heap_printf("%s" BLOCKS_SUFFIX, lanes->op->node->id);
-    b->number = heap_printf(BUFFERED_NUMBER "%s", lanes->op->node->id);
-    b->alive_number = heap_printf(EXPIRED_NUMBER "%s", lanes->op->node->id);
     const struct state_spec spec = {
         .id = b->id, .table = -1, .windowed = true, .key_names = names, .n_key = PARTS};
 
@@ -692,8 +690,6 @@ void record_blocks_close(struct record_blocks *b)
     heap_free(b->blocks);
     heap_free(b->dropped);
     heap_free(b->id);
-    heap_free(b->number);
-    heap_free(b->alive_number);
     buf_deinit(&b->scratch);
     buf_deinit(&b->key);
 }

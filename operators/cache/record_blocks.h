@@ -31,8 +31,6 @@ struct record_blocks {
     size_t n_opened;        // the number of blocks opened since expired ones were last freed
     bool has_parked_record; // a parked record has held one of the keys since the last write
     char *id;               // the id of `state`
-    char *number;           // the name under which n_live is stored
-    char *alive_number;     // the name under which stored_alive is stored
     struct buf scratch, key;
     // The kinds of each part of the keys in either tier, and of some that have expired.
     uint64_t kinds[SIDES][LANES_PARTS_MAX];

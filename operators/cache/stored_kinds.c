@@ -5,20 +5,6 @@
 
 #define KINDS_ALL (KEY_KIND_BIT(KEY_KIND_BYTES + 1) - 1)
 
-static const char *set_name(struct lanes *rows, int side, int part)
-{
-    buf_clear(&rows->scratch);
-    buf_printf(&rows->scratch, "key-kinds-%d-%d:%s", side, part, rows->op->node->id);
-    return buf_cstr(&rows->scratch);
-}
-
-static const char *seq_name(struct lanes *rows)
-{
-    buf_clear(&rows->scratch);
-    buf_printf(&rows->scratch, "key-kinds-to:%s", rows->op->node->id);
-    return buf_cstr(&rows->scratch);
-}
-
 struct scan {
     uint64_t (*sets)[LANES_PARTS_MAX];
     int n_key;
@@ -41,7 +27,7 @@ int stored_kinds_load(struct lanes *rows, uint64_t sets[SIDES][LANES_PARTS_MAX],
     struct run *run = rows->op->run;
     struct scan scan = {sets, rows->spec.n_key};
     int64_t next_seq = -1;
-    int rc = run_number_get(run, seq_name(rows), &next_seq, e);
+    int rc = run_number_get(run, NUMBER(KEY_KINDS_TO, rows->op->node->id), &next_seq, e);
 
     if (rc >= 0 && next_seq != rows->next_seq)
         return run_states(run)->ops->scan(rows->state, INT64_MIN, INT64_MAX, add_row, &scan, e);
@@ -49,7 +35,7 @@ int stored_kinds_load(struct lanes *rows, uint64_t sets[SIDES][LANES_PARTS_MAX],
         for (int part = 0; part < rows->spec.n_key && rc >= 0; part++) {
             int64_t set = 0;
 
-            rc = run_number_get(run, set_name(rows, side, part), &set, e);
+            rc = run_number_get(run, NUMBER(KEY_KINDS, rows->op->node->id, side, part), &set, e);
             sets[side][part] |= (uint64_t)set & KINDS_ALL;
         }
     }
@@ -65,12 +51,13 @@ int stored_kinds_write(struct stored_kinds *stored, struct lanes *rows,
     for (int side = 0; side < SIDES; side++) {
         for (int part = 0; part < rows->spec.n_key && rc == 0; part++) {
             if (stored->sets[side][part] != sets[side][part])
-                rc = run_number_put(run, set_name(rows, side, part), (int64_t)sets[side][part], e);
+                rc = run_number_put(run, NUMBER(KEY_KINDS, rows->op->node->id, side, part),
+                                    (int64_t)sets[side][part], e);
             stored->sets[side][part] = sets[side][part];
         }
     }
     if (rc == 0 && stored->next_seq != rows->next_seq)
-        rc = run_number_put(run, seq_name(rows), rows->next_seq, e);
+        rc = run_number_put(run, NUMBER(KEY_KINDS_TO, rows->op->node->id), rows->next_seq, e);
     stored->next_seq = rows->next_seq;
     return rc;
 }

@@ -182,15 +182,13 @@ static int list_buffer(struct listing *l, struct stored_state *s)
     l->n_key = rc - LANE_OWN_PARTS;
     if (l->n_key < 1 || l->n_key > LANES_PARTS_MAX)
         return damaged(l);
-    char *number = heap_printf(EXPIRED_NUMBER "%s", id),
-         *blocks = heap_printf("%s" BLOCKS_SUFFIX, id);
+    char *blocks = heap_printf("%s" BLOCKS_SUFFIX, id);
 
-    rc = s->number_get(s, number, &l->alive_from, l->err);
+    rc = s->number_get(s, NUMBER(EXPIRED, id), &l->alive_from, l->err);
     if (rc >= 0)
         rc = s->scan(s, id, true, list_lane_row, l, l->err);
     if (rc == 0)
         rc = s->scan(s, blocks, true, add_piece, l, l->err);
-    heap_free(number);
     heap_free(blocks);
     return rc == 0 ? list_block(l) : rc;
 }

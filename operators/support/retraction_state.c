@@ -50,7 +50,6 @@ int retraction_open(struct retraction *s, struct operator *o, const struct retra
     static const char *const rows[] = {"row", "topic"};
     static const char *const keys[] = {"key", "row", "number", "topic"};
     int64_t late = 0;
-    struct arena a;
     int rc;
 
     *s = (struct retraction){
@@ -63,9 +62,7 @@ int retraction_open(struct retraction *s, struct operator *o, const struct retra
     if (rc < 0)
         return rc;
     s->has_legacy = rc > 0;
-    arena_init(&a);
-    rc = run_number_get(o->run, arena_printf(&a, ROWS_NUMBER "%s", o->node->id), &late, e);
-    arena_deinit(&a);
+    rc = run_number_get(o->run, NUMBER(RETRACTS_LATE, o->node->id), &late, e);
     s->began_late = rc > 0 && late > 0;
     return rc < 0 ? rc : 0;
 }

@@ -161,13 +161,14 @@ int file_is_unused(struct db *db, bool *unused, struct err *e)
         " OR EXISTS (SELECT 1 FROM _leat_commits WHERE records > 0)"
         " OR EXISTS (SELECT 1 FROM _leat_parked) OR EXISTS (SELECT 1 FROM _leat_outbox)"
         " OR EXISTS (SELECT 1 FROM _leat_relay)"
-        " OR EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = '_leat_deliveries' AND seq > 0)"
-        " OR EXISTS (SELECT 1 FROM _leat_numbers WHERE name GLOB 'every:*')";
+        " OR EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = '_leat_deliveries' AND seq > 0)";
     int64_t used = 0;
     int rc = db_query_int(db, sql, &used, e);
 
-    *unused = used == 0;
-    return rc;
+    if (rc == 0 && used == 0)
+        rc = numbers_max(db, NUMBER_LAST_TICK, &used, e);
+    *unused = rc == 0 && used == 0;
+    return rc < 0 ? rc : 0;
 }
 
 static void make_harmless(struct differences *d)
@@ -229,7 +230,9 @@ int file_open_made(const char *path, struct db **out, struct err *e)
     if (rc < 0)
         return rc;
     db_set_policy(*out, NULL);
-    rc = db_begin(*out, e);
+    rc = numbers_define_function(*out, e);
+    if (rc == 0)
+        rc = db_begin(*out, e);
     if (rc == 0)
         rc = db_query_int(*out, "SELECT count(*) FROM sqlite_schema WHERE name = '_leat_meta'",
                           &made, e);
@@ -306,8 +309,7 @@ int jobfile_published(const char *path, bool *published, struct err *e)
     if (rc == 0) {
         rc = db_query_int(db,
                           "SELECT EXISTS (SELECT 1 FROM _leat_relay WHERE next_seq > 0)"
-                          " OR EXISTS (SELECT 1 FROM _leat_numbers WHERE name = '" JOBFILE_MUTED
-                          "')",
+                          " OR " NUMBER_SQL("main", HAS_SUPPRESSED, "NULL") " NOT NULL",
                           &n, e);
         if (rc == 0 && n == 0)
             rc = sink_queues_count(db, &n, e);

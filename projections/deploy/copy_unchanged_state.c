@@ -110,33 +110,26 @@ static struct part_table *tables_of(const struct jobfile *jf, const struct linea
     return all;
 }
 
-// Copies the rows of _leat_numbers named KIND:`subject`, where `subject` is an operator or a table.
-static void copy_numbers(struct pair *p, const char *subject)
-{
-    static const char about[] = "WHERE instr(name, ':') AND substr(name, instr(name, ':') + 1) =";
-
-    pair_run(p, "DELETE FROM main._leat_numbers %s %Q", about, subject);
-    pair_run(p, "INSERT INTO main._leat_numbers SELECT * FROM old._leat_numbers %s %Q", about,
-             subject);
-}
-
-static void copy_table(struct pair *p, const char *table)
+// Returns false if the old version has no such table.
+static bool copy_table(struct pair *p, const char *table)
 {
     const char *columns = pair_columns(p, table, false);
 
-    if (columns == NULL) // the old version has no such table
-        return;
+    if (columns == NULL)
+        return false;
     pair_run(p, "DELETE FROM main.\"%w\"", table);
     pair_run(p, "INSERT INTO main.\"%w\" (%s) SELECT %s FROM old.\"%w\"", table, columns, columns,
              table);
-    copy_numbers(p, table);
     pair_run(p, "DELETE FROM main._leat_history_writes WHERE \"table\" = %Q", table);
     if (pair_columns(p, "_leat_history_writes", false) != NULL)
         pair_run(p,
                  "INSERT INTO main._leat_history_writes SELECT * FROM old._leat_history_writes"
                  " WHERE \"table\" = %Q",
                  table);
+    return true;
 }
+
+#define OWN_UNREAD NUMBER_SQL("main", UNREAD, "o.topic, o.partition")
 
 static void copy_offsets(struct pair *p, const char *topic, bool with_time)
 {
@@ -145,10 +138,10 @@ static void copy_offsets(struct pair *p, const char *topic, bool with_time)
 
     // The backfill may have passed offsets without records beyond the old version's position.
     pair_run(p,
-             "UPDATE main._leat_numbers SET value = value - (n.next - o.next)"
+             NUMBER_PUT_SQL(UNREAD, "o.topic, o.partition") OWN_UNREAD
+             " - (n.next - o.next) AS v"
              " FROM old._leat_offsets o JOIN main._leat_offsets n USING (topic, partition)"
-             " WHERE name = 'unread ' || o.topic || '/' || o.partition AND n.next > o.next"
-             " AND o.topic = %Q",
+             " WHERE v NOT NULL AND n.next > o.next AND o.topic = %Q",
              topic);
     pair_run(p,
              "UPDATE main._leat_offsets AS n SET next = o.next, epoch = o.epoch,"
@@ -222,27 +215,19 @@ static void migrate_views(struct pair *p, const struct lineage *l)
         pair_run(p, "DELETE FROM main._leat_view_changes WHERE view = %Q", name);
         pair_run(p,
                  "INSERT INTO main._leat_view_changes SELECT NULL, view, time, key, old, new"
-                 " FROM old._leat_view_changes WHERE view = %Q AND id > coalesce((SELECT value"
-                 " FROM old._leat_numbers WHERE name = %Q), 0) ORDER BY id",
-                 name, VIEW_HANDOVER_NUMBER);
+                 " FROM old._leat_view_changes WHERE view = %Q AND id > " VIEW_HANDOVER_ID(
+                     "old") " ORDER BY id",
+                 name);
     }
 }
 
 static void copy_metadata(struct pair *p, const struct lineage *l)
 {
-    pair_run(p,
-             "REPLACE INTO main._leat_numbers SELECT * FROM old._leat_numbers"
-             " WHERE name IN ('skipped', 'late', 'reordered', 'leads', 'paused', 'expiring', %Q)"
-             " OR name = 'late-unchecked' OR name GLOB '" PUBLISHED_PREFIX "*'",
-             PASSED_OVER);
     pair_run(p, "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
                 " WHERE name IN ('cluster', 'prefix') OR name GLOB 'erasure_findings*'");
     pair_run(p, "INSERT INTO main._leat_meta VALUES (%Q, %d)", PAIR_MIGRATED, l->was.version);
-    pair_run(
-        p,
-        "REPLACE INTO main._leat_numbers SELECT %Q, 1 WHERE EXISTS (SELECT 1 FROM old._leat_relay"
-        " WHERE next_seq > 0 UNION SELECT 1 FROM old._leat_numbers WHERE name = %Q)",
-        JOBFILE_MUTED, JOBFILE_MUTED);
+    pair_run(p, NUMBER_PUT_SQL(HAS_SUPPRESSED,
+                               "NULL") "1 FROM old._leat_relay WHERE next_seq > 0 LIMIT 1");
 }
 
 // Checkpoints the WAL. Closing the database would do that too, but would not report a failure.
@@ -263,24 +248,24 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
 {
     const char *path = arena_strdup(l->arena, jobfile_of(s)->path);
     const struct part_table *tables = tables_of(jobfile_of(s), l);
+    struct hashmap unchanged = {0}; // the operators and tables whose numbers are copied
     struct pair p;
 
     jobfile_close(s);
     pair_open(&p, path, old_path, DB_WRITER, l->arena);
-    // Delete the watermarks that the new version saved when it was paused earlier.
-    pair_run(&p, "DELETE FROM main._leat_numbers WHERE name GLOB 'watermark:*'");
     for (const struct part_table *h = tables; h != NULL; h = h->next) {
         if (l->changed[h->part])
             continue;
         if (h->has_blocks)
             pair_run(&p, "DELETE FROM main.\"%w\"", h->table);
-        copy_table(&p, h->table);
+        if (copy_table(&p, h->table))
+            (void)hashmap_put(&unchanged, bytes_str(h->table), &p);
     }
     for (int i = 0; i < l->plan->n_nodes; i++) {
         const struct plan_node *n = &l->plan->nodes[i];
 
         if (!l->changed[i])
-            copy_numbers(&p, n->id);
+            (void)hashmap_put(&unchanged, bytes_str(n->id), &p);
         if (!l->changed[i] && l->edited != NULL && l->edited[i]) // its state still has that past
             pair_run(
                 &p,
@@ -290,6 +275,9 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
         if (n->kind == NODE_SOURCE)
             copy_offsets(&p, n->source.topic, !l->changed[i]);
     }
+    if (p.err.code == 0)
+        p.err.code = numbers_migrate(p.db, &unchanged, &p.err);
+    hashmap_deinit(&unchanged);
     missing_state_mark(&p, l);
     copy_parked(&p, l);
     migrate_views(&p, l);

@@ -19,28 +19,24 @@
 
 #define IS_MIGRATED(file)                                                                          \
     "EXISTS (SELECT 1 FROM " file "._leat_meta WHERE name = '" PAIR_MIGRATED "')"
-// SQL for the value in _leat_numbers named `prefix`, for the partition of the offsets row `o`.
-#define NUMBER(file, prefix)                                                                       \
-    "coalesce((SELECT value FROM " file "._leat_numbers"                                           \
-    " WHERE name = '" prefix " ' || o.topic || '/' || o.partition), 0)"
-#define IS_LATER(prefix)                                                                           \
-    "min(o.next, " NUMBER("main", prefix) ") > iif(" IS_MIGRATED("old") ", 0, " NUMBER("old",      \
-                                                                                       prefix) ")"
+// SQL for a number of the partition of the offsets row `o`. It is NULL or 0 if there is none.
+#define STORED(file, kind) NUMBER_SQL(file, kind, "o.topic, o.partition")
+#define OR_ZERO(file, kind) "coalesce(" STORED(file, kind) ", 0)"
+#define READ_FROM(kind) "iif(" IS_MIGRATED("old") ", 0, " OR_ZERO("old", kind) ")"
+#define IS_LATER(kind) "min(o.next, " OR_ZERO("main", kind) ") > " READ_FROM(kind)
+#define OLD_UNREAD STORED("old", UNREAD)
+#define NEW_UNREAD OR_ZERO("main", UNREAD)
+#define NEW_BEGAN OR_ZERO("main", BEGAN)
 // SQL that tests whether the new version has found fewer records than the old one has read. It is
 // NULL if the old one has no count (runtime/engine/input/input_skipped_count.c). The new version
 // may have passed further offsets without records.
-#define HAS_FOUND_FEWER                                                                            \
-    "max(0, n.next - o.next) + (SELECT value FROM old._leat_numbers"                               \
-    " WHERE name = 'unread ' || o.topic || '/' || o.partition) < " NUMBER("main", "unread")
+#define HAS_FOUND_FEWER "max(0, n.next - o.next) + " OLD_UNREAD " < " NEW_UNREAD
 // SQL that tests whether the new version has met gaps after its first record, while the old one has
 // no full count. Such a count is missing, or has all the offsets of the time before it as unread.
 // An outbox begins at offset 1.
 #define HAS_UNCOMPARED_GAPS                                                                        \
-    NUMBER("main", "unread")                                                                       \
-    " > " NUMBER("main",                                                                           \
-                 "began") " + %d AND o.next > 0 AND coalesce((SELECT value FROM old._leat_numbers" \
-                          " WHERE name = 'unread ' || o.topic || '/' || o.partition) <> " NUMBER(  \
-                              "main", "unread") ", 1)"
+    NEW_UNREAD " > " NEW_BEGAN " + %d AND o.next > 0 AND coalesce(" OLD_UNREAD " <> " NEW_UNREAD   \
+               ", 1)"
 #define IS_OTHER_TOPIC                                                                             \
     "o.next > 0 AND o.topic_id <> n.topic_id AND zeroblob(16) NOT IN (o.topic_id, n.topic_id)"
 // SQL that tests whether a user made the job resume the topic o.topic after records were lost.
@@ -48,29 +44,19 @@
     "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE what = 'resume' AND r.topic = o.topic"   \
     " AND result IS NOT '" RULING_NO_EFFECT "')"
 // SQL aggregates over the offsets rows `o` of a topic, for the records that a version has missed.
-#define DELETED(file) "iif(" IS_MIGRATED(file) ", 0, sum(" NUMBER(file, "began") "))"
-#define HAS_SKIPPED(file)                                                                          \
-    WAS_RESUMED(file)                                                                              \
-    " AND EXISTS (SELECT 1 FROM " file "._leat_numbers WHERE name = '" PASSED_OVER                 \
-    "' AND value > 0) OR " NUMBER(file, "missed")
+#define DELETED(file) "iif(" IS_MIGRATED(file) ", 0, sum(" OR_ZERO(file, BEGAN) "))"
+#define HAS_PASSED(file) "coalesce(" NUMBER_SQL(file, PASSED_OVER, "NULL") ", 0) > 0"
+#define HAS_SKIPPED(file) WAS_RESUMED(file) " AND " HAS_PASSED(file) " OR " OR_ZERO(file, MISSED)
 // SQL that tests whether the old version has resumed o.topic after it was recreated or truncated.
-#define WAS_REPLACED                                                                               \
-    "EXISTS (SELECT 1 FROM old._leat_numbers WHERE name = '" INPUT_REPLACED_NUMBER "' || o.topic)"
-#define IS_COMPACTED IS_LATER("compacted expected") " OR " IS_LATER("compacted missed")
+#define WAS_REPLACED NUMBER_SQL("old", REPLACED, "o.topic") " NOT NULL"
+#define IS_COMPACTED IS_LATER(COMPACTED_EXPECTED) " OR " IS_LATER(COMPACTED_MISSED)
 #define IS_THINNED HAS_FOUND_FEWER " OR " IS_COMPACTED
 // A lost database does not tell which of its topics was replaced.
-#define IS_GONE(file)                                                                              \
-    "EXISTS (SELECT 1 FROM " file "._leat_numbers WHERE name = 'gone ' || o.topic"                 \
-    " OR name = '" DIVERGED_EARLIER_NUMBER "' AND value & 512)"
-_Static_assert(DIVERGED_REPLACED == 512, "IS_GONE tests this bit");
+#define WAS_LOST(file) "coalesce(" NUMBER_SQL(file, DIVERGED_EARLIER, "NULL") ", 0) & 512"
+#define IS_GONE(file) "(" NUMBER_SQL(file, GONE, "o.topic") " NOT NULL OR " WAS_LOST(file) ")"
+_Static_assert(DIVERGED_REPLACED == 512, "WAS_LOST tests this bit");
 #define IS_GONE_FROM_ALL(file) IS_GONE(file) " AND NOT " IS_MIGRATED(file)
-#define LACKS_GONE "lacks-gone"
-#define LACKS_DELETED "lacks-deleted"
-#define LACKS_SKIPPED "lacks-skipped"
-// SQL for the highest mark of the topic ?1. A semicolon follows the colon in ASCII.
-#define MARKS(kind)                                                                                \
-    "(SELECT max(value) FROM _leat_numbers WHERE name > '" kind                                    \
-    " ' || ?1 || ':' AND name < '" kind " ' || ?1 || ';')"
+#define MARKS(kind) NUMBER_MAX_SQL(kind, "?1") // the highest mark of the topic ?1
 
 enum { KEYS_SHOWN = 3 };
 
@@ -146,7 +132,7 @@ static bool reads_outbox_by_offset(const struct plan_node *n)
 #define MISSING_COLUMNS                                                                            \
     DELETED("main") ", " HAS_SKIPPED("main") ", " MARKS(LACKS_DELETED) ", " MARKS(LACKS_SKIPPED)
 #define GONE_COLUMNS IS_GONE_FROM_ALL("main") ", " MARKS(LACKS_GONE)
-#define ALTERED_COLUMN "(SELECT value FROM _leat_numbers WHERE name = '" ALTERED_NUMBER "' || ?1)"
+#define ALTERED_COLUMN NUMBER_SQL("main", ALTERED, "?1")
 
 static struct missing_input missing_input_of(const struct plan_node *n, struct db_stmt *s)
 {
@@ -191,20 +177,30 @@ int missing_state_input(const struct plan *p, const char *path, struct missing_i
     return rc < 0 && rc != LEAT_ESQL ? rc : 0; // an older release's database lacks these tables
 }
 
+struct marked_parts {
+    const struct lineage *lineage;
+    bool *lacking;
+};
+
+static void note_marked(void *arg, const char *part)
+{
+    const struct marked_parts *m = arg;
+
+    for (int i = 0; i < m->lineage->n; i++)
+        m->lacking[i] = m->lacking[i] || strcmp(lineage_name(m->lineage, i), part) == 0;
+}
+
 int missing_state_marked(const struct lineage *l, const char *path, bool *lacking, struct err *e)
 {
+    static const enum number_kind marks[] = {NUMBER_LACKS_DELETED, NUMBER_LACKS_SKIPPED,
+                                             NUMBER_LACKS_GONE};
     struct db *db;
     int rc = file_open_made(path, &db, e);
 
     if (rc != 0)
         return rc;
-    for (int i = 0; i < l->n && rc >= 0; i++) {
-        rc = db_query_exists(db,
-                             "SELECT 1 FROM _leat_numbers WHERE name GLOB 'lacks-*'"
-                             " AND substr(name, instr(name, ':') + 1) = ?1",
-                             DB_ARGS(db_str(lineage_name(l, i))), e);
-        lacking[i] = lacking[i] || rc == 1;
-    }
+    for (size_t i = 0; i < ARRAY_LEN(marks) && rc == 0; i++)
+        rc = numbers_each(db, marks[i], note_marked, &(struct marked_parts){l, lacking}, e);
     db_close(db);
     lineage_spread(l, lacking);
     return rc < 0 ? rc : 0;
@@ -269,7 +265,7 @@ int missing_state_inherit(const struct plan *plan, struct store *s, const char *
     for (const struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
         if (!are_records_gone(&p, n))
             continue;
-        p.err.code = s->ops->number_put(s, arena_printf(&a, "gone %s", n->source.topic), 1, &p.err);
+        p.err.code = s->ops->number_put(s, NUMBER(GONE, n->source.topic), 1, &p.err);
         n_stored++;
     }
     int rc = pair_close(&p, e);
@@ -279,13 +275,13 @@ int missing_state_inherit(const struct plan *plan, struct store *s, const char *
     return rc != 0 ? rc : n_stored;
 }
 
-static void put_mark(struct pair *p, const char *kind, const char *topic, const char *part,
-                     int64_t value)
+static void put_mark(struct pair *p, struct number_key key, int64_t value)
 {
-    if (value > 0)
-        pair_run(p, "REPLACE INTO main._leat_numbers VALUES ('%q %q:%q', %lld)", kind, topic, part,
-                 (long long)value);
+    if (value > 0 && p->err.code == 0)
+        p->err.code = numbers_write(p->db, key, value, &p->err);
 }
+
+#define ALTERED_IN(file) "coalesce(" NUMBER_SQL(file, ALTERED, "%Q") ", 0)"
 
 // A changed part lacks what the migration could not read, and an unchanged one what it did before.
 static void mark_downstream(struct pair *p, const struct lineage *l, int node)
@@ -300,31 +296,29 @@ static void mark_downstream(struct pair *p, const struct lineage *l, int node)
     bool has_copies = false;
     bool was_gone = is_gone && any_partition(p, topic, IS_GONE_FROM_ALL("old"));
 
-    if (is_gone)
-        pair_run(p, "REPLACE INTO main._leat_numbers VALUES ('gone %q', 1)", topic);
+    put_mark(p, NUMBER(GONE, topic), is_gone);
     if (!n->source.from_latest) {
-        own = pair_int(
-            p, "SELECT sum(" NUMBER("main", "began") ") FROM main._leat_offsets o WHERE topic = %Q",
-            topic);
+        own = pair_int(p, "SELECT sum(" NEW_BEGAN ") FROM main._leat_offsets o WHERE topic = %Q",
+                       topic);
         inherited = pair_int(
             p, "SELECT " DELETED("old") " FROM old._leat_offsets o WHERE topic = %Q", topic);
     }
     reached[node] = true;
     lineage_spread(l, reached);
     for (int i = 0; i < l->n; i++) {
+        const char *part = lineage_name(l, i);
+
         if (!reached[i] || !lineage_has_state(l, i))
             continue;
-        put_mark(p, LACKS_DELETED, topic, lineage_name(l, i), l->changed[i] ? own : inherited);
-        put_mark(p, LACKS_SKIPPED, topic, lineage_name(l, i), !l->changed[i] && has_skipped);
-        put_mark(p, LACKS_GONE, topic, lineage_name(l, i), l->changed[i] ? is_gone : was_gone);
+        put_mark(p, NUMBER(LACKS_DELETED, part, .detail = topic), l->changed[i] ? own : inherited);
+        put_mark(p, NUMBER(LACKS_SKIPPED, part, .detail = topic), !l->changed[i] && has_skipped);
+        put_mark(p, NUMBER(LACKS_GONE, part, .detail = topic), l->changed[i] ? is_gone : was_gone);
         has_copies = has_copies || !l->changed[i];
     }
     if (has_copies)
-        pair_run(p,
-                 "INSERT INTO main._leat_numbers SELECT * FROM old._leat_numbers"
-                 " WHERE name = '" ALTERED_NUMBER "%q'"
-                 " ON CONFLICT DO UPDATE SET value = max(value, excluded.value)",
-                 topic);
+        put_mark(
+            p, NUMBER(ALTERED, topic),
+            pair_int(p, "SELECT max(" ALTERED_IN("old") ", " ALTERED_IN("main") ")", topic, topic));
 }
 
 void missing_state_mark(struct pair *p, const struct lineage *l)
@@ -335,12 +329,14 @@ void missing_state_mark(struct pair *p, const struct lineage *l)
     warn_of_uncompared_gaps(p, l->plan);
     // The next version is compared with what the migrated parts have read. A loss of this version's
     // changed parts is therefore stored as compaction.
-    pair_run(p, "REPLACE INTO main._leat_numbers"
-                " SELECT 'compacted expected ' || o.topic || '/' || o.partition, o.next"
-                " FROM old._leat_offsets o JOIN main._leat_offsets n USING (topic, partition)"
-                " WHERE " HAS_FOUND_FEWER);
-    pair_run(p, "REPLACE INTO main._leat_numbers SELECT * FROM old._leat_numbers"
-                " WHERE name GLOB 'unread *'");
+    pair_run(p,
+             NUMBER_PUT_SQL(COMPACTED_EXPECTED,
+                            "o.topic, o.partition") "o.next"
+                                                    " FROM old._leat_offsets o JOIN "
+                                                    "main._leat_offsets n USING (topic, partition)"
+                                                    " WHERE " HAS_FOUND_FEWER);
+    if (p->err.code == 0)
+        p->err.code = numbers_copy_old(p->db, NUMBER_UNREAD, &p->err);
 }
 
 static enum input_loss loss_of(struct pair *p, const struct lineage *l, const struct plan_node *n)
@@ -353,7 +349,7 @@ static enum input_loss loss_of(struct pair *p, const struct lineage *l, const st
                                                                                 : LOSS_NONE;
     if (s->postgres.address != NULL) // CDC can snapshot all current rows again
         return any_partition(p, s->topic, "o.last_time NOT NULL") ? LOSS_VERSIONS : LOSS_NONE;
-    if (any_partition(p, s->topic, IS_LATER("began") " OR " IS_OTHER_TOPIC) ||
+    if (any_partition(p, s->topic, IS_LATER(BEGAN) " OR " IS_OTHER_TOPIC) ||
         (!l->is_lenient && any_partition(p, s->topic, IS_GONE("old") " AND " IS_MIGRATED("old"))) ||
         any_partition(p, s->topic, WAS_RESUMED("old") " OR " WAS_RESUMED("main")))
         return LOSS_RECORDS;
@@ -372,8 +368,7 @@ static int64_t parked_unseen(struct pair *p, const struct plan_source *s)
         " AND class IS NOT 'sink' AND (%d OR offset < max(%s, %s)) AND (topic, partition, offset) "
         "NOT IN"
         " (SELECT topic, partition, offset FROM main._leat_parked WHERE topic NOT NULL)",
-        s->topic, s->outbox.table != NULL, NUMBER("main", "began"),
-        NUMBER("main", "compacted expected"));
+        s->topic, s->outbox.table != NULL, NEW_BEGAN, OR_ZERO("main", COMPACTED_EXPECTED));
 }
 
 int missing_state_find(const struct lineage *l, const char *new_path, const char *old_path,

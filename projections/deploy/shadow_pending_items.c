@@ -355,12 +355,7 @@ int pending_table_end(struct pending_table *t, struct err *e)
 
 int pending_table_unmute_all(struct pending_table *t, struct err *e)
 {
-    // A semicolon follows the colon in ASCII.
-    return exec(t,
-                "DELETE FROM _leat_numbers WHERE name > 'muted-item:' AND name < 'muted-item;';"
-                "DELETE FROM _leat_numbers WHERE name GLOB '" MUTED_UNTIL_NUMBER "*';"
-                "DELETE FROM _leat_numbers WHERE name GLOB '" MUTED_COUNT_NUMBER "*'",
-                e);
+    return jf_error(t->jf, numbers_delete_on(t->jf->db, DELETED_ON_MATCH, e), e);
 }
 
 struct item_visitor {
@@ -402,12 +397,14 @@ int pending_parked_entries(struct db *db,
                            struct err *e)
 {
     struct db_stmt *s = NULL;
-    int rc =
-        db_query_first(db,
-                       "SELECT entry, count(n.name) FROM _leat_parked LEFT JOIN _leat_numbers n"
-                       " ON n.name = '" PUBLISHED_PREFIX "' || id AND n.value & ?1"
-                       " WHERE state <> 'skipped' AND " JF_IS_RECORD " GROUP BY entry",
-                       DB_ARGS(db_int(PUBLISHED_OUTPUTS)), &s, e);
+    int rc = db_query_first(
+        db,
+        "SELECT entry, count(nullif(" NUMBER_SQL(
+            "main", PUBLISHED,
+            "NULL, id") " & ?1, 0))"
+                        " FROM _leat_parked WHERE state <> 'skipped' AND " JF_IS_RECORD
+                        " GROUP BY entry",
+        DB_ARGS(db_int(PUBLISHED_OUTPUTS)), &s, e);
 
     for (; rc == 1; rc = db_next(s, e))
         each(arg, (const char *)db_column_text(s, 0).p, db_column_int(s, 1));

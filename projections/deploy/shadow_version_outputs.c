@@ -174,10 +174,11 @@ int shadow_outputs_end(struct store *store, int (*each)(void *arg, const struct 
                        void *arg, struct err *e)
 {
     static const char sql[] =
-        "DELETE FROM _leat_owed; DELETE FROM _leat_unmatched; DELETE FROM _leat_pending;"
-        "DELETE FROM _leat_numbers WHERE name = '" SHADOW_NUMBER "' OR name GLOB '" COMPARED "*'";
+        "DELETE FROM _leat_owed; DELETE FROM _leat_unmatched; DELETE FROM _leat_pending";
     struct jobfile *jf = jobfile_of(store);
     int rc = shadow_outputs_each_pending(store, each, arg, e);
 
-    return rc != 0 ? rc : jf_error(jf, db_exec(jf->db, sql, e), e);
+    if (rc == 0)
+        rc = jf_error(jf, db_exec(jf->db, sql, e), e);
+    return rc != 0 ? rc : jf_error(jf, numbers_delete_on(jf->db, DELETED_ON_SWITCH, e), e);
 }

@@ -11,10 +11,6 @@
 
 #include "runtime/engine/store.h"
 
-#define COMPARED "compared:" // the name prefix of a shadow's counters in _leat_numbers
-// A number that is 1 if the output topics have records that this version would not produce.
-#define OTHER_OUTPUTS_NUMBER "other-outputs"
-
 // A record's hashes: `identity` covers topic, key and time, and `content` the value as well.
 struct shadow_outputs_hashes {
     int64_t identity, content;

@@ -13,6 +13,7 @@
 #include "projections/deploy/missing_state.h"
 #include "projections/deploy/version_pair_databases.h"
 #include "projections/deploy/differences.h"
+#include "projections/stored_numbers.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
@@ -434,8 +435,7 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
     d->watermark =
         pair_int(&d->pair, "SELECT coalesce(max(w), %lld) FROM (SELECT %s AS w UNION SELECT %s)",
                  (long long)INT64_MIN, WATERMARK("old"), WATERMARK("main"));
-    d->is_purged =
-        pair_int(&d->pair, "SELECT value > 1 FROM old._leat_numbers WHERE name = 'purged_to'");
+    d->is_purged = pair_int(&d->pair, "SELECT " NUMBER_SQL("old", PURGED_TO, "NULL") " > 1");
     if (e->code != 0 || missing_state_lineage(&d->lineage, p, old_path, &d->arena, e) != 0 ||
         find_reasons(d, new_path, old_path, e) != 0)
         return d;

@@ -316,29 +316,6 @@ int upgrade_make_views(struct jobfile *jf, struct err *e)
 
 // --- operators ---
 
-// States of this shape are of a new generation.
-static int new_generation(struct jobfile *jf, const char *id, struct err *e)
-{
-    const struct db_arg *args =
-        DB_ARGS(db_str(arena_printf(&jf->arena, GENERATION_NUMBER "%s", id)));
-
-    return db_query_run(jf->db,
-                        "INSERT OR ABORT INTO _leat_numbers VALUES (?1, 1)"
-                        " ON CONFLICT DO UPDATE SET value = value + 1",
-                        args, e);
-}
-
-// What the rows from before have led to is not known.
-static int begins_to_remember(struct jobfile *jf, const char *id, struct err *e)
-{
-    const struct db_arg *args = DB_ARGS(db_str(arena_printf(&jf->arena, ROWS_NUMBER "%s", id)));
-
-    return db_query_run(jf->db,
-                        "INSERT OR ABORT INTO _leat_numbers VALUES (?1, 1)"
-                        " ON CONFLICT DO UPDATE SET value = 1",
-                        args, e);
-}
-
 // Drops a sink's retraction state from an earlier period, such as that before a downgrade.
 static int forget_rows(struct jobfile *jf, const char *id, struct err *e)
 {
@@ -379,7 +356,7 @@ static int apply_rows(struct jobfile *jf, const struct sketch *was, const struct
         if (is_sink)
             rc = forget_rows(jf, n->id, e);
         if (rc == 0 && retracts && (old >= 0 || (is_sink && may_have_rows(jf, was, n))))
-            rc = begins_to_remember(jf, n->id, e);
+            rc = numbers_write(jf->db, NUMBER(RETRACTS_LATE, n->id), 1, e);
     }
     return rc;
 }
@@ -393,7 +370,7 @@ static int apply_shapes(struct jobfile *jf, const struct sketch *was, const stru
         int old = sketch_find_node(was, is->nodes[i].id);
         if (old >= 0 && strcmp(is->nodes[i].kind, "process") == 0 &&
             was->nodes[old].shape != is->nodes[i].shape)
-            rc = new_generation(jf, is->nodes[i].id, e);
+            rc = numbers_add(jf->db, NUMBER(GENERATION, is->nodes[i].id), 1, e);
     }
     return rc;
 }

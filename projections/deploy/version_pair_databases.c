@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "projections/stored_numbers.h"
 #include "runtime/db/db_query.h"
 
 static const char *first_value(struct pair *p, const char *format, va_list args)
@@ -66,6 +67,7 @@ void pair_open(struct pair *p, const char *new_path, const char *old_path, enum 
         return;
     db_set_policy(p->db, NULL);
     (void)sqlite3_limit(db_handle(p->db), SQLITE_LIMIT_ATTACHED, 1);
+    p->err.code = numbers_define_function(p->db, &p->err);
     pair_run(p, "ATTACH %Q AS old", old_path);
     pair_run(p, "PRAGMA foreign_keys = OFF");
     if (p->err.code == 0)

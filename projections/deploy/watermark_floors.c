@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "projections/stored_numbers.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/run/stored_watermarks.h"
 #include "runtime/record/json_get.h"
 
 struct derivation {
@@ -16,19 +16,6 @@ struct derivation {
     int64_t slowest;     // the lowest watermark of a source
 };
 
-// Returns 1 if the node has such a number. Otherwise *v stays as it is.
-static int number_of(const struct derivation *d, const char *prefix, const struct sketch_node *n,
-                     int64_t *v, struct err *e)
-{
-    int64_t stored;
-    int rc = db_query_number(d->db, "SELECT value FROM _leat_numbers WHERE name = ?1 || ?2",
-                             DB_ARGS(db_str(prefix), db_str(n->id)), &stored, e);
-
-    if (rc == 1)
-        *v = stored;
-    return rc;
-}
-
 // Takes the minimum of the partitions, as watermark_loaded does: idle ones count only if all are.
 static int derive_source(struct derivation *d, const struct sketch_node *n, int64_t *w,
                          struct err *e)
@@ -37,13 +24,13 @@ static int derive_source(struct derivation *d, const struct sketch_node *n, int6
                               " ORDER BY idle, watermark LIMIT 1";
     const char *topic = json_get_text(&n->config, "topic", NULL, d->arena);
     int rc = topic == NULL
-                 ? number_of(d, CLOCK_PREFIX, n, w, e)
+                 ? numbers_read(d->db, NUMBER(CLOCK_WATERMARK, n->id), w, e)
                  : db_query_number(d->db, sql, DB_ARGS(db_str(topic), db_int(INT64_MIN)), w, e);
 
     if (rc == 0)
         *w = INT64_MIN;
     if (rc >= 0)
-        rc = number_of(d, HELD_BACK_PREFIX, n, w, e);
+        rc = numbers_read(d->db, NUMBER(DELAYED_WATERMARK, n->id), w, e);
     d->slowest = min_i64(d->slowest, *w);
     return rc;
 }
@@ -67,11 +54,11 @@ static int derive_operator(const struct derivation *d, const struct sketch_node 
     for (int i = 0; i < n->n_inputs; i++)
         *w = min_i64(*w, d->watermarks[n->inputs[i].node]);
 
-    int rc = number_of(d, MEETING_PREFIX, n, &meeting, e);
+    int rc = numbers_read(d->db, NUMBER(MEETING, n->id), &meeting, e);
     if (rc >= 0)
-        rc = number_of(d, FLOOR_PREFIX, n, &floor, e);
+        rc = numbers_read(d->db, NUMBER(FLOOR, n->id), &floor, e);
     *w = max_i64(*w, max_i64(meeting, floor));
-    return rc < 0 ? rc : number_of(d, HELD_BACK_PREFIX, n, w, e);
+    return rc < 0 ? rc : numbers_read(d->db, NUMBER(DELAYED_WATERMARK, n->id), w, e);
 }
 
 static int derive_all(struct derivation *d, struct err *e)
@@ -134,13 +121,12 @@ int watermark_floors_write(struct db *db, const struct sketch *was, const struct
     d.watermarks = arena_zalloc(a, ((size_t)was->n_nodes + 1) * sizeof *d.watermarks);
     int rc = derive_all(&d, e);
     if (rc == 0)
-        rc = db_exec(db, "DELETE FROM _leat_numbers WHERE name GLOB '" FLOOR_PREFIX "*'", e);
+        rc = numbers_delete_on(db, DELETED_ON_UPGRADE, e);
     for (int i = 0; i < is->n_nodes && rc == 0; i++) {
         int old = sketch_find_node(was, is->nodes[i].id);
 
         if (old >= 0 && d.watermarks[old] != INT64_MIN && needs_floor(&d, is, i))
-            rc = db_query_run(db, "INSERT INTO _leat_numbers VALUES ('" FLOOR_PREFIX "' || ?1, ?2)",
-                              DB_ARGS(db_str(is->nodes[i].id), db_int(d.watermarks[old])), e);
+            rc = numbers_write(db, NUMBER(FLOOR, is->nodes[i].id), d.watermarks[old], e);
     }
     return rc;
 }

@@ -128,24 +128,23 @@ static int mark(struct store *store, struct bytes personal, int64_t through, int
 const struct erasure_store jobfile_erasure_store = {
     .list = list, .count = count, .add = add, .mark = mark};
 
-static int put_number(void *db, struct db_stmt *row)
-{
-    return db_query_run(db, "INSERT OR IGNORE INTO _leat_numbers VALUES (?1, ?2)",
-                        DB_ARGS(db_text(db_column_text(row, 0)), db_int(db_column_int(row, 1))),
-                        NULL);
-}
+#define HAS_ANY(kind) NUMBER_SQL("main", kind, "NULL") " > 0"
 
 // Copies what stays true of the events (jobs/erasure/event_findings.h). To a replay of the new
 // version, they were purged before its first commit.
 static int copy_findings(struct db *db, struct db *primary, struct err *e)
 {
-    static const char sql[] =
-        "SELECT name, iif(name = 'purged_to', 1, value) FROM _leat_numbers"
-        " WHERE name GLOB 'purge:stays:*' OR name IN ('purge:searched', 'purged_to')"
-        " UNION SELECT 'purge:lost', 1 FROM _leat_numbers"
-        " WHERE name IN ('purge:lost', 'purge:unsearched') AND value > 0"
-        " UNION SELECT 'purge:lost', 1 FROM _leat_meta WHERE name = 'erasure_findings_overflow'";
-    int rc = db_each(primary, sql, NULL, put_number, db, e);
+    static const char has_lost[] = "SELECT 1 WHERE " HAS_ANY(PURGE_LOST) " OR " HAS_ANY(
+        PURGE_UNSEARCHED) " UNION SELECT 1 FROM _leat_meta WHERE name = "
+                          "'erasure_findings_overflow'";
+    int64_t unused = 0;
+    int rc = numbers_follow(db, primary, TRANSFER_ADD, e);
+
+    if (rc == 0 && (rc = db_query_exists(primary, has_lost, NULL, e)) == 1)
+        rc = numbers_write(db, NUMBER(PURGE_LOST), 1, e);
+    if (rc == 0 && (rc = numbers_read(primary, NUMBER(PURGED_TO), &unused, e)) == 1 &&
+        (rc = numbers_read(db, NUMBER(PURGED_TO), &unused, e)) == 0)
+        rc = numbers_write(db, NUMBER(PURGED_TO), 1, e);
 
     return rc < 0 ? err_wrap(e, rc, "cannot copy the findings of purges") : 0;
 }

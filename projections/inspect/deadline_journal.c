@@ -3,6 +3,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/journal_blocks.h"
+#include "projections/stored_numbers.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"
@@ -34,9 +35,8 @@ static int next_round(struct deadline_history *h, int64_t after, struct arena *a
 
 static int read_set_back(struct db *db, int64_t *number, struct err *e)
 {
-    static const char sql[] = "SELECT coalesce(max(value), 0) FROM _leat_numbers"
-                              " WHERE name = '" DEADLINE_SET_BACK_NUMBER "'";
-    int rc = db_query_int(db, sql, number, e);
+    *number = 0;
+    int rc = numbers_read(db, NUMBER(DEADLINE_SET_BACK), number, e);
 
     return rc < 0 ? rc : 0;
 }
@@ -58,12 +58,10 @@ struct deadline_history *deadline_journal_init(struct deadline_journal *j, struc
 
 int deadline_journal_is_firing(const struct deadline_journal *j, struct err *e)
 {
-    static const char sql[] = "SELECT count(*) FROM _leat_numbers"
-                              " WHERE name = '" DEADLINE_FIRING_NUMBER "' AND value <> 0";
-    int64_t n = 0;
-    int rc = db_query_int(j->db, sql, &n, e);
+    int64_t clock = 0;
+    int rc = numbers_read(j->db, NUMBER(DEADLINE_FIRING), &clock, e);
 
-    return rc < 0 ? rc : n > 0;
+    return rc < 0 ? rc : clock != 0;
 }
 
 static const int64_t every_commit = INT64_MAX;
@@ -88,7 +86,7 @@ struct journal_file {
     struct deadline_journal journal;
     char *path;
     int64_t none_after; // the database has no round with a higher number
-    int64_t set_back;   // its DEADLINE_SET_BACK_NUMBER; -1: not read yet
+    int64_t set_back;   // its NUMBER_DEADLINE_SET_BACK; -1: not read yet
 };
 
 static int next_round_of_file(struct deadline_history *h, int64_t after, struct arena *a,

@@ -284,8 +284,7 @@ static int64_t rows_stored(struct report *r, const struct plan *p, const struct 
     if (rows < 0)
         return rows;
     rows +=
-        select_int(r, "SELECT value FROM _leat_numbers WHERE name = '" BUFFERED_NUMBER "' || :a",
-                   (struct params){.a = n->id}, 0);
+        select_int(r, "SELECT " NUMBER_SQL("main", BUFFERED, ":a"), (struct params){.a = n->id}, 0);
     return rows < REPORT_ROWS_MAX ? rows : REPORT_ROWS_MAX;
 }
 
@@ -298,9 +297,7 @@ void report_operator(struct report *r, const struct plan *p, const struct plan_n
     int64_t rows = rows_stored(r, p, n);
 
     json_put_count(out, "rows", rows);
-    json_put_int(
-        out, "late",
-        select_int(r, "SELECT value FROM _leat_numbers WHERE name = 'late:' || :a", with, 0));
+    json_put_int(out, "late", select_int(r, "SELECT " NUMBER_SQL("main", LATE_AT, ":a"), with, 0));
     json_put_int(out, "parked",
                  select_int(r,
                             "SELECT count(*) FROM (SELECT place FROM _leat_parked"
@@ -381,16 +378,19 @@ static void find_late(struct report *r, struct params with, struct record_trace 
 struct record_trace report_record(struct report *r, const char *topic, int32_t partition,
                                   int64_t offset)
 {
-    struct params with = {.a = topic, .b = PASSED_OVER, .x = partition, .y = offset};
+    struct params with = {.a = topic, .x = partition, .y = offset};
     struct record_trace t = {0};
 
     t.next = select_int(r, "SELECT next FROM _leat_offsets WHERE topic = :a AND partition = :x",
                         with, -1);
-    t.gaps = select_int(r,
-                        "SELECT 1 FROM _leat_numbers WHERE name = :b AND value > 0 UNION"
-                        " SELECT 1 FROM _leat_rulings WHERE topic = :a AND what = 'resume'"
-                        " AND result IS NOT '" RULING_NO_EFFECT "'",
-                        with, 0);
+    t.gaps =
+        select_int(r,
+                   "SELECT 1 WHERE " NUMBER_SQL(
+                       "main", PASSED_OVER,
+                       "NULL") " > 0 UNION"
+                               " SELECT 1 FROM _leat_rulings WHERE topic = :a AND what = 'resume'"
+                               " AND result IS NOT '" RULING_NO_EFFECT "'",
+                   with, 0);
     t.changed = select_int(r, "SELECT 1 FROM _leat_upgrades WHERE what = 'operator'", with, 0);
     find_parked(r, with, &t);
     find_late(r, with, &t);

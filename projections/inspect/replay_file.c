@@ -6,6 +6,7 @@
 #include "projections/jobfile_internal.h"
 #include "projections/journal_blocks.h"
 #include "projections/deploy/shadow_version_outputs.h"
+#include "projections/stored_numbers.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
@@ -241,6 +242,8 @@ int replay_file_export(const char *from, const char *to, struct err *e)
     return rc != 0 ? rc : replay_file_copy(from, to, e);
 }
 
+#define HAS_NUMBER(kind) NUMBER_SQL("main", kind, "NULL") " NOT NULL"
+
 static int read_summary(struct replay_file *f, struct err *e)
 {
     int64_t last = 0, migrated = 0;
@@ -257,12 +260,13 @@ static int read_summary(struct replay_file *f, struct err *e)
         {&f->rules_from, "SELECT max(commit_id) FROM _leat_journal WHERE kind = 'rules'"},
         {&f->trimmed_to, "SELECT max(commit_id) FROM _leat_journal WHERE kind = 'trimmed'"},
         {&f->trimmed_wall, "SELECT max(at) FROM _leat_journal WHERE kind = 'trimmed'"},
-        {&f->purged_to, "SELECT max(value) FROM _leat_numbers WHERE name = 'purged_to'"},
+        {&f->purged_to, "SELECT " NUMBER_SQL("main", PURGED_TO, "NULL")},
         // A version that was rolled back to has suppressed some outputs, and corrected others.
-        {&f->outputs, "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings UNION ALL SELECT 1 FROM"
-                      " _leat_numbers WHERE name IN ('" MUTED_NUMBER "', '" OTHER_OUTPUTS_NUMBER
-                      "')), -1, coalesce("
-                      "(SELECT value FROM _leat_meta WHERE name = 'outbox_id'), 0))"},
+        {&f->outputs,
+         "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings) OR " HAS_NUMBER(
+             HAS_SUPPRESSED) " OR " HAS_NUMBER(OTHER_OUTPUTS) ", -1, coalesce("
+                                                              "(SELECT value FROM _leat_meta WHERE "
+                                                              "name = 'outbox_id'), 0))"},
     };
     int rc = db_prepare(f->db, logged_sql, &f->logged, e);
 
@@ -289,6 +293,8 @@ int replay_file_open(struct replay_file *f, const char *path, struct err *e)
     if (rc == 0)
         rc = db_open(&f->db, path, &throwaway, e);
     if (rc == 0)
+        rc = numbers_define_function(f->db, e);
+    if (rc == 0)
         rc = db_exec(f->db,
                      "DELETE FROM _leat_batches; DELETE FROM _leat_relay;"
                      " DELETE FROM _leat_rulings WHERE done_at IS NULL",
@@ -305,10 +311,8 @@ int replay_file_open(struct replay_file *f, const char *path, struct err *e)
 
 int replay_mark_purge(struct db *db, struct err *e)
 {
-    return db_exec(db,
-                   "REPLACE INTO _leat_numbers"
-                   " SELECT 'purged_to', coalesce(max(id), 0) + 1 FROM _leat_commits",
-                   e);
+    return db_exec(
+        db, NUMBER_PUT_SQL(PURGED_TO, "NULL") "coalesce(max(id), 0) + 1 FROM _leat_commits", e);
 }
 
 void replay_file_close(struct replay_file *f)

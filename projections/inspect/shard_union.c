@@ -131,14 +131,8 @@ static int copy_shard(struct merging *m, struct err *e)
     if (rc == 0)
         rc = copy_table(m, (struct table_copy){"_leat_late", m->is_split, "slot", slot}, e);
     if (rc == 0)
-        rc = db_query_number(m->from, "SELECT value FROM _leat_numbers WHERE name = 'skipped'",
-                             NULL, &skipped, e);
-    if (rc <= 0)
-        return rc;
-    return db_query_run(m->to,
-                        "INSERT INTO _leat_numbers VALUES ('skipped', ?1)"
-                        " ON CONFLICT DO UPDATE SET value = value + ?1",
-                        DB_ARGS(db_int(skipped)), e);
+        rc = numbers_read(m->from, NUMBER(SKIPPED), &skipped, e);
+    return rc <= 0 ? rc : numbers_add(m->to, NUMBER(SKIPPED), skipped, e);
 }
 
 // A topic's name has no quotes, so it can be written into SQL.

@@ -252,13 +252,12 @@ static int history_reaches(struct replay_file *f, const struct jobtable *t, int6
 {
     if (t->history == NULL)
         return 0;
-    return db_query_exists(f->db,
-                           "SELECT 1 WHERE ?1 + ?2 >= coalesce((SELECT max(watermark)"
-                           " FROM _leat_offsets), ?3) AND NOT EXISTS (SELECT 1 FROM _leat_numbers"
-                           " WHERE name = ?4 AND value > ?1)",
-                           DB_ARGS(db_int(at), db_int(t->history_ms), db_int(f->end.wall),
-                                   db_str(history_number(t, &f->arena))),
-                           e);
+    return db_query_exists(
+        f->db,
+        "SELECT 1 WHERE ?1 + ?2 >= coalesce((SELECT max(watermark)"
+        " FROM _leat_offsets), ?3) AND "
+        " coalesce(" NUMBER_SQL("main", HISTORY_SINCE, "?4") " <= ?1, 1)",
+        DB_ARGS(db_int(at), db_int(t->history_ms), db_int(f->end.wall), db_str(t->name)), e);
 }
 
 static void append_rewind(struct buf *sql, const struct jobtable *t, long long at)

@@ -18,6 +18,7 @@
 #include "projections/query/query_result_options.h"
 #include "projections/query/repeated_rows.h"
 #include "projections/query/result_bounds.h"
+#include "projections/stored_numbers.h"
 #include "projections/tables/rows.h"
 #include "projections/sql/sql_types.h"
 #include "projections/upgrade/sqlite_repair.h"
@@ -333,6 +334,20 @@ static int read_stored_plan(struct reader *r, struct err *e)
     return rc;
 }
 
+#define IS_EPOCH "o.value = " NUMBER_NAMED_SQL("main", "'%s'")
+
+static int prepare_commit(struct reader *r, struct err *e)
+{
+    char sql[512];
+
+    snprintf(sql, sizeof sql,
+             "SELECT m.value, (SELECT coalesce(max(id), 0) FROM _leat_commits), o.value, " IS_EPOCH ", " IS_EPOCH
+             " FROM _leat_meta m LEFT JOIN _leat_meta o ON o.name = 'owner_epoch'"
+             " WHERE m.name = 'incarnation'",
+             number_key_name(NUMBER(EPOCH_REPLICATED), NULL), number_key_name(NUMBER(EPOCH_CAUGHT_UP), NULL));
+    return db_prepare(r->db, sql, &r->commit, e);
+}
+
 static int prepare_own(struct reader *r, struct err *e)
 {
     int rc;
@@ -349,15 +364,7 @@ static int prepare_own(struct reader *r, struct err *e)
         rc = db_prepare(r->db, "SELECT next FROM _leat_offsets WHERE topic = ?1 AND partition = ?2",
                         &r->next, e);
     if (rc == 0)
-        rc = db_prepare(r->db,
-                        "SELECT m.value, (SELECT coalesce(max(id), 0) FROM _leat_commits), o.value,"
-                        " o.value = (SELECT value FROM _leat_numbers"
-                        " WHERE name = '" EPOCH_REPLICATED "'),"
-                        " o.value = (SELECT value FROM _leat_numbers"
-                        " WHERE name = '" EPOCH_CAUGHT_UP "')"
-                        " FROM _leat_meta m LEFT JOIN _leat_meta o ON o.name = 'owner_epoch'"
-                        " WHERE m.name = 'incarnation'",
-                        &r->commit, e);
+        rc = prepare_commit(r, e);
     if (rc == 0 && r->stored != NULL)
         rc = db_prepare(r->db,
                         "SELECT 1 FROM _leat_meta AS m, json_each(m.value, '$.nodes') AS node"

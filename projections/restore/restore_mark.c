@@ -35,11 +35,8 @@ static int undo_decision(struct db *db, struct err *e)
 
 static int put_flags(struct db *db, int64_t flags, struct err *e)
 {
-    const char *sql = flags != 0 ? "REPLACE INTO _leat_numbers VALUES ('" RESTORE_NUMBER "', ?1)"
-                                 : "DELETE FROM _leat_numbers WHERE name = '" RESTORE_NUMBER
-                                   "' AND value <> ?1";
-
-    return db_query_run(db, sql, DB_ARGS(db_int(flags)), e);
+    return flags != 0 ? numbers_write(db, NUMBER(RESTORE), flags, e)
+                      : numbers_delete(db, NUMBER(RESTORE), e);
 }
 
 int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struct err *e)
@@ -80,12 +77,10 @@ static int read_number(const char *path, const char *sql, int64_t *value, struct
     return err_wrap(e, rc, "%s", path);
 }
 
-#define NUMBER_SQL(name) "SELECT coalesce(max(value), 0) FROM _leat_numbers WHERE name = '" name "'"
-
 int restore_mark_read(const char *path, int64_t *flags, struct err *e)
 {
     int64_t is_known = 1;
-    int rc = read_number(path, NUMBER_SQL(RESTORE_NUMBER), flags, e);
+    int rc = read_number(path, "SELECT " NUMBER_SQL("main", RESTORE, "NULL"), flags, e);
 
     if (rc == 0 && (*flags & RESTORE_ACCEPTED))
         rc = read_number(path, EPOCH_IS_STAMPED_SQL, &is_known, e);
@@ -97,7 +92,7 @@ int restore_mark_read(const char *path, int64_t *flags, struct err *e)
 int restore_mark_withdraw_decision(struct db *db, struct err *e)
 {
     int64_t flags = 0;
-    int rc = db_query_int(db, NUMBER_SQL(RESTORE_NUMBER), &flags, e);
+    int rc = db_query_int(db, "SELECT " NUMBER_SQL("main", RESTORE, "NULL"), &flags, e);
 
     if (rc != 0 || !(flags & RESTORE_ACCEPTED))
         return rc;
@@ -120,7 +115,7 @@ int restore_mark_is_edited(const char *path, bool *is_edited, struct err *e)
 int restore_mark_has_event_ids(const char *path, bool *has_ids, struct err *e)
 {
     int64_t n;
-    int rc = read_number(path, NUMBER_SQL("entity:identified"), &n, e);
+    int rc = read_number(path, "SELECT " NUMBER_SQL("main", ENTITY_IDENTIFIED, "NULL"), &n, e);
 
     *has_ids = n != 0;
     return rc;
@@ -128,16 +123,15 @@ int restore_mark_has_event_ids(const char *path, bool *has_ids, struct err *e)
 
 int restore_mark_unmatched(const char *path, int64_t *n, struct err *e)
 {
-    return read_number(path, NUMBER_SQL(REPEATS_LEFT), n, e);
+    return read_number(path, "SELECT " NUMBER_SQL("main", REPEATS_LEFT, "NULL"), n, e);
 }
 
 int restore_mark_own_producer(const char *path, int64_t *id, struct err *e)
 {
-    return read_number(
-        path,
-        "SELECT coalesce(max(value), 0) FROM _leat_meta WHERE name = 'producer_id'"
-        " AND NOT EXISTS (SELECT 1 FROM _leat_numbers WHERE name = '" LOST_STATE_NUMBER "')",
-        id, e);
+    return read_number(path,
+                       "SELECT coalesce(max(value), 0) FROM _leat_meta WHERE name = 'producer_id'"
+                       " AND " NUMBER_SQL("main", LOST_STATE, "NULL") " IS NULL",
+                       id, e);
 }
 
 void restore_mark_remove_wal(const char *path)

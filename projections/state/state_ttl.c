@@ -19,7 +19,6 @@
 #include "projections/state/state_rows.h"
 #include "runtime/db/db_query.h"
 
-#define NUMBER_PREFIX "ttl:"
 #define TTL_MS_MAX (INT64_C(1) << 60) // more is for ever, and sums stay numbers
 
 static const struct column touched_column = {
@@ -89,10 +88,9 @@ static int bring_up(struct state *st, int64_t was, struct err *e)
     return rc;
 }
 
-static int change(struct state *st, const char *number, int64_t was, struct err *e)
+static int change(struct state *st, int64_t was, struct err *e)
 {
     struct db *db = st->jf->db;
-    struct db_stmt *s;
     bool is_nested = db_in_transaction(db); // a change in place lists outputs in its transaction
     int rc = is_nested ? 0 : db_begin(db, e);
 
@@ -100,12 +98,7 @@ static int change(struct state *st, const char *number, int64_t was, struct err 
         return rc;
     rc = bring_up(st, was, e);
     if (rc == 0)
-        rc = jf_own(st->jf, JF_NUMBER_PUT, &s, e);
-    if (rc == 0) {
-        db_bind_str(s, 1, number);
-        db_bind_int(s, 2, st->ttl.ms);
-        rc = db_run(s, e);
-    }
+        rc = numbers_write(db, NUMBER(TTL, st->table), st->ttl.ms, e);
     if (is_nested)
         return rc;
     if (rc == 0)
@@ -135,16 +128,15 @@ static void add_touched(struct state *st)
 
 int state_ttl_open(struct state *st, const struct state_spec *spec, struct err *e)
 {
-    const char *number = arena_printf(&st->jf->arena, NUMBER_PREFIX "%s", st->table);
     int64_t was = 0;
     int rc;
 
     st->ttl = (struct state_ttl){.ms = spec->ttl_ms < TTL_MS_MAX ? spec->ttl_ms : TTL_MS_MAX,
                                  .touched = st->fused != NULL ? "_leat_touched" : "touched",
                                  .due = st->fused != NULL ? "_leat_due" : "due"};
-    rc = number_get(&st->jf->store, number, &was, e);
+    rc = number_get(&st->jf->store, NUMBER(TTL, st->table), &was, e);
     if (rc >= 0 && was != st->ttl.ms)
-        rc = change(st, number, was, e);
+        rc = change(st, was, e);
     if (rc >= 0 && st->ttl.ms > 0)
         add_touched(st);
     return rc < 0 ? rc : 0;

@@ -100,15 +100,9 @@ static int scan_fused(struct stored_state *state, const char *table, int64_t fro
     return *n_key > 0 || rc < 0 ? rc : 0;
 }
 
-static int read_number(struct stored_state *s, const char *name, int64_t *v, struct err *e)
+static int read_number(struct stored_state *s, struct number_key key, int64_t *v, struct err *e)
 {
-    int64_t found;
-    int rc = db_query_number(db_of(s), "SELECT value FROM _leat_numbers WHERE name = ?1",
-                             DB_ARGS(db_str(name)), &found, e);
-
-    if (rc == 1)
-        *v = found;
-    return rc;
+    return numbers_read(db_of(s), key, v, e);
 }
 
 struct stored_state_reader stored_state_reader_of(struct db *db)

@@ -49,14 +49,13 @@ static int count_stored(const struct jobtable *t)
 
 static int read_since(struct jobfile *jf, struct history_table *h, struct err *e)
 {
-    const char *name = history_number(h->t, &jf->arena);
     int rc;
 
     rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_history_writes WHERE \"table\" = ?1",
                          DB_ARGS(db_str(h->t->name)), NULL); // an old file lacks the table
     h->logged_until = h->written_until = rc == 0 ? INT64_MIN : INT64_MAX;
     h->since = h->warns_from = INT64_MIN;
-    rc = number_get(&jf->store, name, &h->since, e);
+    rc = number_get(&jf->store, NUMBER(HISTORY_SINCE, h->t->name), &h->since, e);
     return rc < 0 ? rc : 0;
 }
 

@@ -22,8 +22,6 @@ int history_upgrade(struct jobfile *jf, const struct sketch *was, struct err *e)
 // Finds the collation of a column of the primary key, in the arena; NULL if it has none.
 int history_collation(struct db *db, const struct jobtable *t, const char *column, struct arena *a,
                       const char **out, struct err *e) LEAT_CHECKED;
-// The name, in the arena, of the row of _leat_numbers that says since when the history is complete.
-const char *history_number(const struct jobtable *t, struct arena *a);
 
 // Starts to watch the tables that have a history. It is called once, after the file is opened.
 int history_load(struct jobfile *jf, struct err *e) LEAT_CHECKED;

@@ -20,8 +20,6 @@
 #include "runtime/record/json_get.h"
 #include "runtime/base/err_tag.h"
 
-#define NUMBER_PREFIX "history:"
-
 static const char *const own_columns[] = {"valid_from", "valid_to"};
 
 // --- at load ---
@@ -195,11 +193,6 @@ int history_create(struct jobfile *jf, struct err *e)
     return rc;
 }
 
-const char *history_number(const struct jobtable *t, struct arena *a)
-{
-    return arena_printf(a, NUMBER_PREFIX "%s", t->name);
-}
-
 // No source has come further than this.
 static int last_watermark(struct jobfile *jf, int64_t *w, struct err *e)
 {
@@ -212,10 +205,11 @@ static int last_watermark(struct jobfile *jf, int64_t *w, struct err *e)
 // It can be asked from here on; never sooner than before.
 static int put_since(struct jobfile *jf, const struct jobtable *t, int64_t since, struct err *e)
 {
-    return db_query_run(jf->db,
-                        "INSERT OR ABORT INTO _leat_numbers VALUES (?1, ?2)"
-                        " ON CONFLICT DO UPDATE SET value = max(value, excluded.value)",
-                        DB_ARGS(db_str(history_number(t, &jf->arena)), db_int(since)), e);
+    struct number_key key = NUMBER(HISTORY_SINCE, t->name);
+    int64_t was = since;
+    int rc = numbers_read(jf->db, key, &was, e);
+
+    return rc < 0 ? rc : numbers_write(jf->db, key, was > since ? was : since, e);
 }
 
 static void append_columns(const struct jobtable *t, struct buf *sql)
@@ -255,12 +249,11 @@ static int drop(struct jobfile *jf, const char *table, struct err *e)
 
     buf_printf(&sql,
                "DROP TABLE \"%s__history\"; DELETE FROM _leat_columns WHERE \"table\" = "
-               "'%s__history'; DELETE FROM _leat_numbers WHERE name = '" NUMBER_PREFIX "%s';"
-               " DELETE FROM _leat_history_writes WHERE \"table\" = '%s'",
-               table, table, table, table);
+               "'%s__history'; DELETE FROM _leat_history_writes WHERE \"table\" = '%s'",
+               table, table, table);
     rc = db_exec(jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
-    return rc;
+    return rc != 0 ? rc : numbers_remove_owner(jf->db, OWNED_BY_HISTORY, table, e);
 }
 
 // The columns that the table has got, with what its old rows were given.

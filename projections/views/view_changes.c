@@ -302,7 +302,7 @@ static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out
         rc = db_prepare(jf->db, "SELECT * FROM _leat_view_changes WHERE id > ?1 ORDER BY id",
                         &ch->read, e);
     if (rc == 0 && ch->last_id == 0)
-        rc = db_query_int(jf->db, "SELECT " VIEW_HANDOVER_ID, &ch->handover_id, e);
+        rc = db_query_int(jf->db, "SELECT " VIEW_HANDOVER_ID("main"), &ch->handover_id, e);
     if (rc < 0)
         return rc;
     db_bind_int(ch->read, 1, ch->last_id);
@@ -397,11 +397,16 @@ int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed
 // rows has that effect too, so the number is lowered to those that remain.
 static int trim_handover(struct jobfile *jf, struct err *e)
 {
-    return db_exec(jf->db,
-                   "UPDATE _leat_numbers SET value = (SELECT coalesce(max(id), 0)"
-                   " FROM _leat_view_changes WHERE id <= value)"
-                   " WHERE name = '" VIEW_HANDOVER_NUMBER "' AND value > 0",
-                   e);
+    int64_t last = 0;
+    int rc = number_get(&jf->store, NUMBER(VIEW_HANDOVER), &last, e);
+
+    if (rc < 0 || last <= 0)
+        return rc < 0 ? rc : 0;
+    return db_query_run(
+        jf->db,
+        NUMBER_PUT_SQL(VIEW_HANDOVER,
+                       "NULL") "coalesce(max(id), 0) FROM _leat_view_changes WHERE id <= ?1",
+        DB_ARGS(db_int(last)), e);
 }
 
 int view_changes_flush(struct jobfile *jf, struct err *e)

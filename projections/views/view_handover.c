@@ -175,7 +175,8 @@ static int hand_over_view(struct handover *h, const struct jobtable *t, struct e
 static int queue_all(struct handover *h, struct err *e)
 {
     struct jobfile *jf = h->jf;
-    int rc = db_exec(jf->db, "DELETE FROM _leat_view_changes WHERE id <= " VIEW_HANDOVER_ID, e);
+    int rc =
+        db_exec(jf->db, "DELETE FROM _leat_view_changes WHERE id <= " VIEW_HANDOVER_ID("main"), e);
 
     // The version's own backlog moves behind the difference. It ends in the same rows.
     if (rc == 0)
@@ -185,8 +186,7 @@ static int queue_all(struct handover *h, struct err *e)
         if (view_changes_are_read(jf, i))
             rc = hand_over_view(h, &jf->ddl.tables[i], e);
     if (rc == 0)
-        rc = db_query_run(jf->db, "REPLACE INTO _leat_numbers VALUES (?1, ?2)",
-                          DB_ARGS(db_str(VIEW_HANDOVER_NUMBER), db_int(h->last_id)), e);
+        rc = numbers_write(jf->db, NUMBER(VIEW_HANDOVER), h->last_id, e);
     return rc == 0 ? view_changes_count_backlog(jf, e) : jf_error(jf, rc, e);
 }
 

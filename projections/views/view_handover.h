@@ -13,12 +13,11 @@
 #ifndef LEAT_PROJECTIONS_VIEWS_VIEW_HANDOVER_H
 #define LEAT_PROJECTIONS_VIEWS_VIEW_HANDOVER_H
 
+#include "projections/stored_numbers.h"
 #include "runtime/engine/store.h"
 
-// The entry of _leat_numbers with the last id in _leat_view_changes that a handover has queued.
-#define VIEW_HANDOVER_NUMBER "view-handover"
-#define VIEW_HANDOVER_ID                                                                           \
-    "coalesce((SELECT value FROM _leat_numbers WHERE name = '" VIEW_HANDOVER_NUMBER "'), 0)"
+// SQL for the last id in _leat_view_changes that a handover has queued.
+#define VIEW_HANDOVER_ID(file) "coalesce(" NUMBER_SQL(file, VIEW_HANDOVER, "NULL") ", 0)"
 
 // Compares with the database at `old_path`, whose job must not commit any more, in a transaction of
 // its own. Call it between two steps. Commits nothing unless the plan reads the changes of a view.

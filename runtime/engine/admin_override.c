@@ -264,16 +264,12 @@ static int write_offsets(void *arg, struct store *s, struct store_commit *commit
         rc = compaction_gaps_write(&p->compacted[k], s, e);
     if (rc == 0)
         rc = s->ops->ruling_done(s, id, p->result.n ? buf_cstr(&p->result) : RULING_NO_EFFECT, e);
-    if (rc == 0 && p->is_replaced) {
-        char *name = heap_printf(INPUT_REPLACED_NUMBER "%s", p->stored_offsets.topic);
-
-        rc = s->ops->number_put(s, name, 1, e);
-        heap_free(name);
-    }
+    if (rc == 0 && p->is_replaced)
+        rc = s->ops->number_put(s, NUMBER(REPLACED, p->stored_offsets.topic), 1, e);
     if (rc == 0)
-        rc = s->ops->number_get(s, PASSED_OVER, &n_skipped, e);
+        rc = s->ops->number_get(s, NUMBER(PASSED_OVER), &n_skipped, e);
     if (rc >= 0 && p->n_skipped > 0)
-        rc = s->ops->number_put(s, PASSED_OVER, n_skipped + p->n_skipped, e);
+        rc = s->ops->number_put(s, NUMBER(PASSED_OVER), n_skipped + p->n_skipped, e);
     return rc < 0 ? rc : 0;
 }
 

@@ -51,11 +51,8 @@ static void find_ticks(struct job *j)
 {
     j->ticks = heap_zalloc((size_t)j->plan->n_nodes * sizeof *j->ticks);
     for (int i = 0; i < j->plan->n_nodes; i++)
-        if (j->plan->nodes[i].kind == NODE_EVERY) {
-            struct job_tick *t = &j->ticks[j->n_ticks++];
-            t->node = i;
-            snprintf(t->name, sizeof t->name, TICK_NUMBER, j->plan->nodes[i].id);
-        }
+        if (j->plan->nodes[i].kind == NODE_EVERY)
+            j->ticks[j->n_ticks++].node = i;
 }
 
 enum job_scouting job_scouting_or(enum job_scouting usual)
@@ -183,7 +180,7 @@ void job_close(struct job *j)
 static int find_debts(struct job *j, struct err *e)
 {
     int64_t value;
-    int rc = j->store->ops->number_get(j->store, SHADOW_NUMBER, &value, e);
+    int rc = j->store->ops->number_get(j->store, NUMBER(SHADOW), &value, e);
 
     j->just_promoted = rc == 1;
     return rc < 0 ? rc : 0;
@@ -221,7 +218,7 @@ int job_get_ready(struct job *j, struct err *e)
         rc = kept_records_load(j, e);
     if (rc == 0)
         rc = override_inputs(&about, e);
-    if (rc == 0 && j->store->ops->number_get(j->store, PASSED_OVER, &j->passed_over, e) < 0)
+    if (rc == 0 && j->store->ops->number_get(j->store, NUMBER(PASSED_OVER), &j->passed_over, e) < 0)
         rc = e->code;
     if (rc == 0)
         rc = suspect_start(&j->suspect, j, j->store, j->now, e);

@@ -36,7 +36,7 @@ int job_gate_check_barrier(struct job *j, struct err *e)
 }
 
 struct epoch {
-    const char *name;
+    struct number_key key;
     int64_t value;
 };
 
@@ -45,13 +45,13 @@ static int write_epoch(void *arg, struct store *s, struct store_commit *c, struc
     const struct epoch *epoch = arg;
 
     (void)c;
-    return s->ops->number_put(s, epoch->name, epoch->value, e);
+    return s->ops->number_put(s, epoch->key, epoch->value, e);
 }
 
-// Stores the owner epoch as the number `name`, in a transaction of its own.
-static int store_epoch(struct job *j, const char *name, struct err *e)
+// Stores the owner epoch as the number `key`, in a transaction of its own.
+static int store_epoch(struct job *j, struct number_key key, struct err *e)
 {
-    struct epoch epoch = {name, j->config.store->owner_epoch};
+    struct epoch epoch = {key, j->config.store->owner_epoch};
 
     return job_transact(
         j, &(struct job_transaction){.now = j->now, .write = write_epoch, .arg = &epoch}, e);
@@ -78,7 +78,7 @@ int job_gate_track_catch_up(struct job *j, struct err *e)
     enum job_catch_up *state = &j->gate.catch_up;
     int rc = 0;
 
-    if (*state == CATCH_UP_UNMARKED && (rc = store_epoch(j, EPOCH_REPLICATED, e)) == 0)
+    if (*state == CATCH_UP_UNMARKED && (rc = store_epoch(j, NUMBER(EPOCH_REPLICATED), e)) == 0)
         *state = CATCH_UP_COMING;
     if (*state == CATCH_UP_COMING && !is_input_coming(&j->in)) {
         *state = CATCH_UP_SAMPLING; // the present ends are older than this answer
@@ -91,7 +91,7 @@ int job_gate_track_catch_up(struct job *j, struct err *e)
         *state = CATCH_UP_READING;
     }
     if (*state == CATCH_UP_READING && has_reached_ends(&j->in) &&
-        (rc = store_epoch(j, EPOCH_CAUGHT_UP, e)) == 0)
+        (rc = store_epoch(j, NUMBER(EPOCH_CAUGHT_UP), e)) == 0)
         *state = CATCH_UP_DONE;
     return rc;
 }

@@ -35,7 +35,6 @@ enum {
 
 struct job_tick {
     int node;
-    char name[TICK_NAME_BYTES]; // the name of the number that keeps the last tick
     bool known;                 // `last` has been loaded
     int64_t last;               // the time of the last tick
 };

@@ -29,7 +29,7 @@ static int64_t number(struct job *j, struct run_number *x, int64_t last)
         return last;
     if (j->ready)
         return run_number_load(&j->run, x, &e) < 0 ? 0 : x->value;
-    return run_number_get(&j->run, x->name, &v, &e) < 0 ? 0 : v;
+    return run_number_get(&j->run, x->key, &v, &e) < 0 ? 0 : v;
 }
 
 // Sets the status's `why`, `reason` and `topic`.

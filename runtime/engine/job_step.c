@@ -206,7 +206,7 @@ static int ticks(struct job *j, struct err *e)
         int rc = 0;
 
         if (!t->known)
-            rc = run_number_get(&j->run, t->name, &t->last, e);
+            rc = run_number_get(&j->run, NUMBER(LAST_TICK, j->plan->nodes[t->node].id), &t->last, e);
         if (rc < 0)
             return rc;
         if ((t->known || rc == 1) && at > t->last)
@@ -214,7 +214,7 @@ static int ticks(struct job *j, struct err *e)
         else
             rc = 0;
         if (rc == 0 && (!t->known || at > t->last))
-            rc = run_number_put(&j->run, t->name, at, e);
+            rc = run_number_put(&j->run, NUMBER(LAST_TICK, j->plan->nodes[t->node].id), at, e);
         if (rc == 0)
             rc = run_time_tick(j->time, t->node, e);
         if (rc != 0)

@@ -13,6 +13,7 @@
 #define LEAT_ENGINE_OPERATOR_H
 
 #include "runtime/base/hashmap.h"
+#include "runtime/engine/numbers.h"
 #include "runtime/plan/plan.h"
 #include "runtime/engine/state.h"
 #include "runtime/engine/table.h"
@@ -272,8 +273,8 @@ void run_undo_bytes(struct run *r, void *p, size_t n);
 void run_undo_call(struct run *r, void (*undo)(void *arg), void *arg);
 
 // A number kept in the job file with the step (tick times).
-int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e) LEAT_CHECKED;
-int run_number_put(struct run *r, const char *name, int64_t v, struct err *e) LEAT_CHECKED;
+int run_number_get(struct run *r, struct number_key key, int64_t *v, struct err *e) LEAT_CHECKED;
+int run_number_put(struct run *r, struct number_key key, int64_t v, struct err *e) LEAT_CHECKED;
 
 // A watermark less a delay that is not negative; the result does not wrap around.
 static inline int64_t watermark_less(int64_t w, int64_t ms)

@@ -22,11 +22,6 @@ struct query_schemas {
     const struct domain *rows; // for the reader: the results of `sql`, which `merge` reads
 };
 
-// Stored numbers of a replicated job, for positions that name a commit: the last owner epoch that
-// was replicated, and the last one that has read to where the inputs ended when it began.
-#define EPOCH_REPLICATED "replicated epoch"
-#define EPOCH_CAUGHT_UP "caught-up epoch"
-
 enum { QUERY_PAGE_ROWS = 100, QUERY_EXPORT_MS = 60 * 1000 }; // defaults of `limit` and `timeout`
 
 // The receiver of an export. Either function may be NULL, and an error of either ends the query.

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Content-based routing, as operators and the job database see it (output/routed_topics.h).
+// Content-based routing, as operators see it (output/routed_topics.h).
 #ifndef LEAT_ENGINE_ROUTING_H
 #define LEAT_ENGINE_ROUTING_H
 
 #include "runtime/base/err.h"
-
-// The prefix of the numbers in which a job database lists its computed topics.
-#define ROUTED "routed:"
 
 struct plan_node;
 struct run;

@@ -13,14 +13,6 @@
 
 #include "runtime/plan/plan.h"
 
-// This prefix and an operator's id name a number in the job file: how often the shape of the
-// operator's state has changed while its rows stayed.
-#define GENERATION_NUMBER "generation:"
-
-// This prefix and an operator's id name a number in the job file, which says that the operator has
-// not kept what changelog rows led to (retraction_state.h) from the beginning of the file.
-#define ROWS_NUMBER "rows:"
-
 struct states; // the state tables of one job
 struct state;  // one operator's rows
 

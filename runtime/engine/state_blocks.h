@@ -12,12 +12,6 @@ struct operator;
 
 // The operator's id and this suffix are the id of the state table that has its blocks.
 #define BLOCKS_SUFFIX "/blocks"
-// This prefix and the operator's id name a number in the job file: how many unexpired records its
-// blocks hold.
-#define BUFFERED_NUMBER "buffered:"
-// This prefix and the operator's id name another: the records in its blocks that expire before this
-// event time count as deleted.
-#define EXPIRED_NUMBER "expired:"
 
 // Returns how many bytes the operator may hold after the commit: what the other operators leave of
 // the budget, and at least an equal share of it.

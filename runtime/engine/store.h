@@ -12,6 +12,7 @@
 #define LEAT_ENGINE_STORE_H
 
 #include "runtime/base/uuid.h"
+#include "runtime/engine/numbers.h"
 #include "runtime/plan/plan.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
@@ -227,9 +228,7 @@ struct outbox_alignment {
     int64_t now;
 };
 
-#define REPEATS_LEFT "repeats"    // the number of repeats that the file has
 #define RULING_NO_EFFECT "nothing to do" // the stored result of a `resume` that moved no offset
-#define PASSED_OVER "passed over" // the number of records that were gone before they were read
 
 struct store;
 
@@ -319,11 +318,10 @@ struct store_ops {
     int (*schema_scan)(struct store *s, int (*each)(void *arg, const struct store_schema *x),
                        void *arg, struct err *e);
 
-    // Small numbers that belong to the step: counters ("skipped", "late:<op>"), tick times
-    // ("every:<op>"). Written inside a step.
-    int (*number_get)(struct store *s, const char *name, int64_t *v, struct err *e); // 1 or 0
-    int (*number_put)(struct store *s, const char *name, int64_t v, struct err *e);
-    int (*number_drop)(struct store *s, const char *name, struct err *e); // none is fine
+    // The numbers of numbers.def, such as counters and tick times. Written inside a step.
+    int (*number_get)(struct store *s, struct number_key key, int64_t *v, struct err *e); // 1 or 0
+    int (*number_put)(struct store *s, struct number_key key, int64_t v, struct err *e);
+    int (*number_drop)(struct store *s, struct number_key key, struct err *e); // none is fine
 
     // Rulings; these functions may all be NULL. ruling_add and ruling_done need a step. A new
     // ruling replaces a pending one about the same input or output. ruling_get returns 1 and the

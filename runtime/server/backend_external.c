@@ -138,7 +138,7 @@ static bool is_restored(struct store *s)
 {
     int64_t flags = 0;
 
-    return s != NULL && s->ops->number_get(s, RESTORE_NUMBER, &flags, &(struct err){0}) == 1 &&
+    return s != NULL && s->ops->number_get(s, NUMBER(RESTORE), &flags, &(struct err){0}) == 1 &&
            (flags & RESTORE_MARKED);
 }
 

@@ -267,7 +267,7 @@ static bool has_late_records(struct driver *d)
     struct store *s = driver_store(d);
     int64_t late = 0;
 
-    return s->ops->number_get(s, "late", &late, NULL) < 0 || late > 0;
+    return s->ops->number_get(s, NUMBER(LATE), &late, NULL) < 0 || late > 0;
 }
 
 // Empties the dead letter topic in a snapshot: the injected failure does not count as a difference.

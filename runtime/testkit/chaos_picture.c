@@ -547,12 +547,12 @@ static int draw_parked(struct drawing *d, struct err *e)
     return rc;
 }
 
-static int draw_counter(struct drawing *d, const char *name, const char *shown, struct err *e)
+static int draw_counter(struct drawing *d, struct number_key key, const char *shown, struct err *e)
 {
     struct store *s = driver_store(d->driver);
-    struct picture_line line = {.key = bytes_str(name), .more = BYTES_LIT("")};
+    struct picture_line line = {.key = bytes_str(number_key_name(key, NULL)), .more = BYTES_LIT("")};
     int64_t v = 0;
-    int rc = s->ops->number_get(s, name, &v, e);
+    int rc = s->ops->number_get(s, key, &v, e);
 
     begin_part(d, PICTURE_COUNTER, shown, 0);
     buf_printf(&d->text, "%lld", (long long)v);
@@ -597,9 +597,9 @@ int picture_draw(struct picture *p, struct driver *driver, const struct picture_
     if (rc == 0)
         rc = draw_parked(&d, e);
     if (rc == 0)
-        rc = draw_counter(&d, "skipped", "the number of skipped records", e);
+        rc = draw_counter(&d, NUMBER(SKIPPED), "the number of skipped records", e);
     if (rc == 0)
-        rc = draw_counter(&d, "late", "the number of late records", e);
+        rc = draw_counter(&d, NUMBER(LATE), "the number of late records", e);
     buf_deinit(&d.text);
     return rc;
 }

@@ -334,7 +334,7 @@ static int test_skipped(lua_State *L)
     int64_t got = 0;
     struct err e = {0};
 
-    if (s->ops->number_get(s, "skipped", &got, &e) < 0)
+    if (s->ops->number_get(s, NUMBER(SKIPPED), &got, &e) < 0)
         test_fails(L, t, "skipped records", e.text);
     if (got != want)
         test_differs(

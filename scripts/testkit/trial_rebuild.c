@@ -9,7 +9,6 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/erasure/erasures.h"
 #include "runtime/engine/deploy/shadow_job_version.h"
-#include "runtime/engine/run/stored_watermarks.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"
 #include "runtime/testkit/chaos_picture.h"
@@ -70,10 +69,9 @@ static int add_meetings(struct trial_shadow *s, struct store *running, struct er
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && rc >= 0; n++) {
         int64_t *w = arena_alloc(a, sizeof *w);
 
-        rc = running->ops->number_get(running, arena_printf(a, HELD_BACK_PREFIX "%s", n->id), w, e);
+        rc = running->ops->number_get(running, NUMBER(DELAYED_WATERMARK, n->id), w, e);
         if (rc == 0)
-            rc = running->ops->number_get(running, arena_printf(a, MEETING_PREFIX "%s", n->id), w,
-                                          e);
+            rc = running->ops->number_get(running, NUMBER(MEETING, n->id), w, e);
         if (rc == 1)
             (void)hashmap_put(&s->hooks.primary.meetings, primary_meeting(n, &name), w);
     }

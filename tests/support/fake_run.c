@@ -521,6 +521,13 @@ void run_undo_call(struct run *r, void (*undo)(void *arg), void *arg)
     r->undo[r->n_undo++] = (struct fake_undo){.p = arg, .call = undo};
 }
 
+static uint64_t hash_of_number(struct number_key key)
+{
+    const int64_t fields[] = {key.kind, key.a, key.b};
+
+    return bytes_hash(bytes_str(key.owner != NULL ? key.owner : ""), bytes_hash(bytes_of(fields, sizeof fields), 0));
+}
+
 // Returns the number of this name, or else a free entry.
 static struct fake_number *find_number(struct run *r, uint64_t name)
 {
@@ -531,18 +538,18 @@ static struct fake_number *find_number(struct run *r, uint64_t name)
     return x;
 }
 
-int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e)
+int run_number_get(struct run *r, struct number_key key, int64_t *v, struct err *e)
 {
-    const struct fake_number *x = find_number(r, bytes_hash(bytes_str(name), 0));
+    const struct fake_number *x = find_number(r, hash_of_number(key));
     int rc = fake_fault(r, e);
 
     *v = x->value;
     return rc < 0 ? rc : x->name != 0;
 }
 
-int run_number_put(struct run *r, const char *name, int64_t v, struct err *e)
+int run_number_put(struct run *r, struct number_key key, int64_t v, struct err *e)
 {
-    uint64_t hash = bytes_hash(bytes_str(name), 0);
+    uint64_t hash = hash_of_number(key);
 
     *find_number(r, hash) = (struct fake_number){hash, v};
     return fake_fault(r, e);

@@ -410,9 +410,10 @@ static struct fake_counter *counter(struct fake_counter **all, size_t *n, const 
     return &(*all)[*n - 1];
 }
 
-static int store_number_get(struct store *st, const char *name, int64_t *v, struct err *e)
+static int store_number_get(struct store *st, struct number_key key, int64_t *v, struct err *e)
 {
     struct fake_store *s = self(st);
+    const char *name = number_key_name(key, &s->number_name);
 
     (void)e;
     for (size_t i = 0; i < s->now.n_numbers; i++)
@@ -423,9 +424,10 @@ static int store_number_get(struct store *st, const char *name, int64_t *v, stru
     return 0;
 }
 
-static int store_number_put(struct store *st, const char *name, int64_t v, struct err *e)
+static int store_number_put(struct store *st, struct number_key key, int64_t v, struct err *e)
 {
     struct fake_store *s = self(st);
+    const char *name = number_key_name(key, &s->number_name);
     int rc = fault(s, "number_put", e);
 
     ASSERT(s->open);
@@ -434,9 +436,10 @@ static int store_number_put(struct store *st, const char *name, int64_t v, struc
     return rc;
 }
 
-static int store_number_drop(struct store *st, const char *name, struct err *e)
+static int store_number_drop(struct store *st, struct number_key key, struct err *e)
 {
     struct fake_store *s = self(st);
+    const char *name = number_key_name(key, &s->number_name);
     size_t n = 0;
     int rc = fault(s, "number_drop", e);
 
@@ -500,5 +503,6 @@ void fake_store_deinit(struct fake_store *s)
 {
     store_abort(&s->store);
     contents_free(&s->now);
+    buf_deinit(&s->number_name);
     arena_deinit(&s->arena);
 }

@@ -38,6 +38,7 @@ struct fake_contents {
 struct fake_store {
     struct store store;
     struct arena arena; // holds all stored bytes until fake_store_deinit
+    struct buf number_name;
     struct fake_contents now, begun, saved;
     bool open, savepoint;
     int savepoints;  // savepoints taken so far

@@ -8,18 +8,11 @@
 
 #include "runtime/engine/store.h"
 
-// Names in _leat_numbers: the number of the last round that the job has begun, and the clock of
-// that round while it is unfinished, or else 0.
-#define DEADLINE_ROUND_NUMBER "deadline round"
-#define DEADLINE_FIRING_NUMBER "deadline firing"
-// The number of the last round that has set the job's time back (time_set_back.h).
-#define DEADLINE_SET_BACK_NUMBER "deadline set-back"
-
 struct deadline_history {
     // Gives the first round with a number above `after`. Returns 1, or 0 if there is none for now.
     int (*next)(struct deadline_history *h, int64_t after, struct arena *a,
                 struct deadline_round *out, struct err *e);
-    // Gives the earlier run's DEADLINE_SET_BACK_NUMBER, or 0.
+    // Gives the earlier run's NUMBER_DEADLINE_SET_BACK, or 0.
     int (*last_set_back)(struct deadline_history *h, int64_t *number, struct err *e);
     // Called when the job is closed. May be NULL.
     void (*close)(struct deadline_history *h);

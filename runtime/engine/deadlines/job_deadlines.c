@@ -37,8 +37,8 @@ struct job_deadlines {
     int64_t *ends;               // by input part: the noted end
     int n_ends;
     bool loaded;           // the next two fields have been read from the store
-    int64_t last_number;   // the value of DEADLINE_ROUND_NUMBER
-    int64_t stored_firing; // the value of DEADLINE_FIRING_NUMBER
+    int64_t last_number;   // the value of NUMBER_DEADLINE_ROUND
+    int64_t stored_firing; // the value of NUMBER_DEADLINE_FIRING
 
     bool has_next;              // the history has a round after `last_number`
     struct deadline_round next; // that round, in `next_arena`
@@ -46,7 +46,7 @@ struct job_deadlines {
     int64_t *limits; // by input part: its offset in `next`, or ROUND_OFFSET_UNKNOWN
     bool next_sets_back;
     struct time_set_back next_set_back;
-    int64_t last_set_back; // the history's DEADLINE_SET_BACK_NUMBER
+    int64_t last_set_back; // the history's NUMBER_DEADLINE_SET_BACK
 
     struct time_request request;
 
@@ -120,9 +120,9 @@ static int load_numbers(struct job *j, struct err *e)
     struct job_deadlines *d = j->deadlines;
 
     d->last_number = d->stored_firing = 0;
-    int rc = run_number_get(&j->run, DEADLINE_ROUND_NUMBER, &d->last_number, e);
+    int rc = run_number_get(&j->run, NUMBER(DEADLINE_ROUND), &d->last_number, e);
     if (rc >= 0)
-        rc = run_number_get(&j->run, DEADLINE_FIRING_NUMBER, &d->stored_firing, e);
+        rc = run_number_get(&j->run, NUMBER(DEADLINE_FIRING), &d->stored_firing, e);
     if (rc < 0)
         return rc;
     d->loaded = true;
@@ -247,7 +247,7 @@ static int begin_round(struct job *j, struct deadline_round round, struct err *e
     ARRAY_PUSH(d->rounds, d->n_rounds, d->cap_rounds, round);
     d->last_number = round.number;
     deadline_begin(&d->machine, round.clock);
-    return run_number_put(&j->run, DEADLINE_ROUND_NUMBER, round.number, e);
+    return run_number_put(&j->run, NUMBER(DEADLINE_ROUND), round.number, e);
 }
 
 // Makes the round that has just begun a set-back.
@@ -260,7 +260,7 @@ static int set_back(struct job *j, struct deadline_shift *shift, struct err *e)
     shift->applies = true;
     j->recorder.suspected |= DIVERGED_SET_BACK;
     int rc = time_move_deadlines(j, shift, e);
-    return rc == 0 ? run_number_put(&j->run, DEADLINE_SET_BACK_NUMBER, d->last_number, e) : rc;
+    return rc == 0 ? run_number_put(&j->run, NUMBER(DEADLINE_SET_BACK), d->last_number, e) : rc;
 }
 
 // A round's number is a hybrid logical clock, so that it is comparable with other versions' rounds.
@@ -574,7 +574,7 @@ int job_deadlines_end_records(struct job *j, struct err *e)
     if (firing == d->stored_firing)
         return 0;
     d->stored_firing = firing;
-    return run_number_put(&j->run, DEADLINE_FIRING_NUMBER, firing, e);
+    return run_number_put(&j->run, NUMBER(DEADLINE_FIRING), firing, e);
 }
 
 int job_deadlines_write(struct job *j, struct err *e)

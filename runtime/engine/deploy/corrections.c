@@ -67,16 +67,16 @@ static int open_state(struct store *s, struct state **out, struct err *e)
 static int open_existing(struct store *s, struct state **out, struct err *e)
 {
     int64_t appends = 0;
-    int rc = s->ops->number_get(s, CORRECTIONS, &appends, e);
+    int rc = s->ops->number_get(s, NUMBER(CORRECTIONS), &appends, e);
 
     return rc <= 0 ? rc : open_state(s, out, e);
 }
 
 static int drop_numbers(struct store *s, struct err *e)
 {
-    int rc = s->ops->number_drop(s, CORRECTIONS, e);
+    int rc = s->ops->number_drop(s, NUMBER(CORRECTIONS), e);
 
-    return rc == 0 ? s->ops->number_drop(s, CORRECTIONS_COMMIT, e) : rc;
+    return rc == 0 ? s->ops->number_drop(s, NUMBER(CORRECTIONS_COMMIT), e) : rc;
 }
 
 // --- writing ---
@@ -84,13 +84,13 @@ static int drop_numbers(struct store *s, struct err *e)
 static int begin_append(struct corrections_writer *w, struct err *e)
 {
     int64_t appends = 0;
-    int rc = w->store->ops->number_get(w->store, CORRECTIONS, &appends, e);
+    int rc = w->store->ops->number_get(w->store, NUMBER(CORRECTIONS), &appends, e);
 
     w->first = appends << (ORDINAL_BITS + 1);
     if (rc >= 0)
-        rc = w->store->ops->number_put(w->store, CORRECTIONS, appends + 1, e);
+        rc = w->store->ops->number_put(w->store, NUMBER(CORRECTIONS), appends + 1, e);
     if (rc == 0)
-        rc = w->store->ops->number_put(w->store, CORRECTIONS_COMMIT, w->last_commit, e);
+        rc = w->store->ops->number_put(w->store, NUMBER(CORRECTIONS_COMMIT), w->last_commit, e);
     return rc == 0 ? open_state(w->store, &w->state, e) : rc;
 }
 
@@ -128,15 +128,15 @@ static int count_one(void *arg, const struct outbox_row *r)
 int corrections_drop_if_stale(struct store *s, int64_t last_commit, struct err *e)
 {
     int64_t known = 0, dropped = 0;
-    int rc = s->ops->number_get(s, CORRECTIONS_COMMIT, &known, e);
+    int rc = s->ops->number_get(s, NUMBER(CORRECTIONS_COMMIT), &known, e);
 
     if (rc <= 0 || known == last_commit)
         return rc < 0 ? rc : 0;
-    rc = s->ops->number_get(s, CORRECTIONS_DROPPED, &dropped, e);
+    rc = s->ops->number_get(s, NUMBER(CORRECTIONS_DROPPED), &dropped, e);
     if (rc >= 0)
         rc = corrections_each(s, count_one, &dropped, e);
     if (rc == 0 && dropped > 0)
-        rc = s->ops->number_put(s, CORRECTIONS_DROPPED, dropped, e);
+        rc = s->ops->number_put(s, NUMBER(CORRECTIONS_DROPPED), dropped, e);
     return rc == 0 ? corrections_clear(s, e) : rc;
 }
 

@@ -24,11 +24,6 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/store.h"
 
-// The id of the last commit that knew of the queue. projections/step.c advances it.
-#define CORRECTIONS_COMMIT "corrections-commit"
-// How many corrections this version has dropped.
-#define CORRECTIONS_DROPPED "corrections-dropped"
-
 struct run;
 
 // Appends the stored form of an output, or of a delivery as from delivery_to_row.

@@ -49,13 +49,13 @@ static int write_part(void *arg, struct store *s, struct store_commit *c, struct
     int rc = s->ops->unmute(s, add_to_part, p, e);
 
     (void)c;
-    return rc == OWED_STOP ? s->ops->number_put(s, OWED_NUMBER, p->owed - p->rows, e) : rc;
+    return rc == OWED_STOP ? s->ops->number_put(s, NUMBER(UNPUBLISHED), p->owed - p->rows, e) : rc;
 }
 
 int owed_outputs_release_part(struct job *j, struct err *e)
 {
     struct part p = {.run = &j->run};
-    int rc = j->store->ops->number_get(j->store, OWED_NUMBER, &p.owed, e);
+    int rc = j->store->ops->number_get(j->store, NUMBER(UNPUBLISHED), &p.owed, e);
 
     if (rc < 0 || p.owed <= PART_ROWS_MAX)
         return rc < 0 ? rc : 0;

@@ -20,11 +20,6 @@
 
 #include "runtime/engine/operator.h"
 
-// Prefixes of names in _leat_numbers: how many muted items an operator has, and one such item.
-#define MUTED_COUNT_NUMBER "muted-items:"
-#define MUTED_ITEM_NUMBER "muted-item:"
-// The prefix of an operator's horizons, and of the items that are exceptions to them.
-#define MUTED_UNTIL_NUMBER "muted-until:"
 // How the name of an unmatched record begins.
 #define UNMATCHED_LEFT "left "
 #define UNMATCHED_RIGHT "right "
@@ -74,10 +69,9 @@ struct pending_item pending_window(const struct value *key, int64_t start, int64
                                    struct buf *scratch);
 struct pending_item pending_unmatched(const struct value *key, bool is_right, int64_t time,
                                       struct buf *scratch);
-// These return the names of numbers: a horizon, an exception to it, and the mark of a muted item.
-const char *pending_horizon_name(const char *op, int lane, struct buf *out);
-const char *pending_exception_name(const char *op, const struct pending_item *x, struct buf *out);
-const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out);
+// Returns the key of an item's NUMBER_SUPPRESSED_ITEM or NUMBER_SUPPRESSED_EXCEPT.
+struct number_key pending_number(enum number_kind kind, const char *op,
+                                 const struct pending_item *x, struct buf *scratch);
 
 // Notes that the running record `ev` has been buffered, or has set or cancelled a timer. That timer
 // is then no longer muted, unless a muted item is running.
@@ -123,8 +117,8 @@ struct stored_state {
     int (*scan_fused)(struct stored_state *s, const char *table, int64_t from, int *n_key,
                       int (*each)(void *arg, const struct state_key *k, struct bytes blob),
                       void *arg, struct err *e);
-    // Returns 1 and the number with this name, or 0.
-    int (*number_get)(struct stored_state *s, const char *name, int64_t *v, struct err *e);
+    // Returns 1 and the number with this key, or 0.
+    int (*number_get)(struct stored_state *s, struct number_key key, int64_t *v, struct err *e);
 };
 
 #endif

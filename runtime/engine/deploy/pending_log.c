@@ -144,47 +144,17 @@ struct pending_item pending_unmatched(const struct value *key, bool is_right, in
     return x;
 }
 
-static void append_hex(struct buf *out, struct bytes b)
+struct number_key pending_number(enum number_kind kind, const char *op,
+                                 const struct pending_item *x, struct buf *scratch)
 {
-    buf_append_byte(out, ':');
-    hex_append(b, out);
-}
-
-static const char *item_number(const char *prefix, const char *op, const struct pending_item *x,
-                               struct buf *out)
-{
-    buf_clear(out);
-    buf_printf(out, "%s%s", prefix, op);
-    append_hex(out, x->key);
-    append_hex(out, x->name);
-    return buf_cstr(out);
-}
-
-const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out)
-{
-    return item_number(MUTED_ITEM_NUMBER, op, x, out);
-}
-
-const char *pending_exception_name(const char *op, const struct pending_item *x, struct buf *out)
-{
-    return item_number(MUTED_UNTIL_NUMBER, op, x, out);
-}
-
-const char *pending_horizon_name(const char *op, int lane, struct buf *out)
-{
-    buf_clear(out);
-    buf_printf(out, MUTED_UNTIL_NUMBER "%s:%d", op, lane);
-    return buf_cstr(out);
+    buf_clear(scratch);
+    hex_append(x->key, scratch);
+    buf_append_byte(scratch, ':');
+    hex_append(x->name, scratch);
+    return (struct number_key){.kind = kind, .owner = op, .detail = buf_cstr(scratch)};
 }
 
 // --- muted items ---
-
-static const char *count_name(struct run *r, int node)
-{
-    buf_clear(&r->pending->scratch);
-    buf_printf(&r->pending->scratch, MUTED_COUNT_NUMBER "%s", r->plan->nodes[node].id);
-    return buf_cstr(&r->pending->scratch);
-}
 
 static void flag_neighbours(struct run *r)
 {
@@ -205,7 +175,8 @@ int pending_log_load_muted(struct run *r, struct err *e)
 
     for (int i = 0; i < r->plan->n_nodes; i++) {
         int rc = r->plan->nodes[i].traits.waits != NULL
-                     ? r->store->ops->number_get(r->store, count_name(r, i), &count, e)
+                     ? r->store->ops->number_get(
+                           r->store, NUMBER(SUPPRESSED_COUNT, r->plan->nodes[i].id), &count, e)
                      : 0;
 
         if (rc < 0)
@@ -242,19 +213,19 @@ void pending_log_begin_retry(struct run *r)
 // since the last muted item has yet to run through them.
 static int count_muted(struct run *r, int node, int change, struct err *e)
 {
-    const char *name = count_name(r, node);
+    struct number_key key = NUMBER(SUPPRESSED_COUNT, r->plan->nodes[node].id);
     int64_t count = 0;
-    int rc = r->store->ops->number_get(r->store, name, &count, e);
+    int rc = r->store->ops->number_get(r->store, key, &count, e);
 
     if (rc < 0)
         return rc;
     run_undo_bytes(r, r->pending->modes, (size_t)r->plan->n_nodes);
     if (count + change <= 0) {
         r->pending->modes[node] = MODE_NEAR_MUTED;
-        return r->store->ops->number_drop(r->store, name, e);
+        return r->store->ops->number_drop(r->store, key, e);
     }
     r->pending->modes[node] |= MODE_HAS_MUTED;
-    return r->store->ops->number_put(r->store, name, count + change, e);
+    return r->store->ops->number_put(r->store, key, count + change, e);
 }
 
 // Lets a record that fails take its changes of marks back.
@@ -264,13 +235,13 @@ static int prepare_write(struct run *r, struct err *e)
 }
 
 // Deletes a mark or a horizon.
-static int drop_muted(struct operator *o, const char *name, struct err *e)
+static int drop_muted(struct operator *o, struct number_key key, struct err *e)
 {
     struct run *r = o->run;
     int rc = prepare_write(r, e);
 
     if (rc == 0)
-        rc = r->store->ops->number_drop(r->store, name, e);
+        rc = r->store->ops->number_drop(r->store, key, e);
     return rc != 0 ? rc : count_muted(r, node_of(o), -1, e);
 }
 
@@ -283,14 +254,15 @@ static int take_mark(struct operator *o, const struct pending_item *x, struct er
 
     if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
         return 0;
-    const char *name = pending_muted_name(o->node->id, x, &r->pending->scratch);
-    int rc = r->store->ops->number_get(r->store, name, &n, e);
+    struct number_key key =
+        pending_number(NUMBER_SUPPRESSED_ITEM, o->node->id, x, &r->pending->scratch);
+    int rc = r->store->ops->number_get(r->store, key, &n, e);
 
     if (rc != 1)
         return rc;
-    rc = n > 1 ? prepare_write(r, e) : drop_muted(o, name, e);
+    rc = n > 1 ? prepare_write(r, e) : drop_muted(o, key, e);
     if (rc == 0 && n > 1)
-        rc = r->store->ops->number_put(r->store, name, n - 1, e);
+        rc = r->store->ops->number_put(r->store, key, n - 1, e);
     return rc == 0 ? 1 : rc;
 }
 
@@ -304,14 +276,15 @@ int pending_drop_mark(struct operator *o, const struct pending_item *x, struct e
 static int add_mark(struct operator *o, const struct pending_item *x, struct err *e)
 {
     struct run *r = o->run;
-    const char *name = pending_muted_name(o->node->id, x, &r->pending->scratch);
+    struct number_key key =
+        pending_number(NUMBER_SUPPRESSED_ITEM, o->node->id, x, &r->pending->scratch);
     int64_t n = 0;
     int rc = prepare_write(r, e);
 
     if (rc == 0)
-        rc = r->store->ops->number_get(r->store, name, &n, e);
+        rc = r->store->ops->number_get(r->store, key, &n, e);
     if (rc >= 0)
-        rc = r->store->ops->number_put(r->store, name, x->kind == PENDING_RECORD ? n + 1 : 1, e);
+        rc = r->store->ops->number_put(r->store, key, x->kind == PENDING_RECORD ? n + 1 : 1, e);
     return rc != 0 || n > 0 ? rc : count_muted(r, node_of(o), 1, e);
 }
 
@@ -327,7 +300,7 @@ static int inherits_mark(struct operator *o, const struct pending_item *x, struc
     if (x->kind == PENDING_RECORD && l->scope.retimes)
         return 1;
     int rc = r->store->ops->number_get(
-        r->store, pending_horizon_name(o->node->id, pending_lane(x), &l->scratch), &horizon, e);
+        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &horizon, e);
 
     return rc < 0 ? rc : x->at <= horizon;
 }
@@ -341,15 +314,16 @@ static int check_horizon(struct operator *o, const struct pending_item *x, struc
 
     if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
         return 0;
-    const char *name = pending_horizon_name(o->node->id, pending_lane(x), &r->pending->scratch);
-    int rc = r->store->ops->number_get(r->store, name, &horizon, e);
+    struct number_key key = NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x));
+    int rc = r->store->ops->number_get(r->store, key, &horizon, e);
 
     if (rc != 1)
         return rc;
     if (x->at > horizon)
-        return operator_may_defer(o) ? 0 : drop_muted(o, name, e);
+        return operator_may_defer(o) ? 0 : drop_muted(o, key, e);
     rc = r->store->ops->number_get(
-        r->store, pending_exception_name(o->node->id, x, &r->pending->scratch), &horizon, e);
+        r->store, pending_number(NUMBER_SUPPRESSED_EXCEPT, o->node->id, x, &r->pending->scratch),
+        &horizon, e);
     return rc < 0 ? rc : !rc;
 }
 
@@ -362,8 +336,7 @@ int pending_count_late(struct operator *o, const struct pending_item *x, struct 
     if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0 || is_repeat(r))
         return 0;
     int rc = r->store->ops->number_get(
-        r->store, pending_horizon_name(o->node->id, pending_lane(x), &r->pending->scratch),
-        &horizon, e);
+        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &horizon, e);
 
     if (rc == 1 && x->at <= horizon)
         run_late(o, ev, LATE_PROCESSED, horizon);
@@ -376,13 +349,13 @@ int pending_log_set_back(struct run *r, int64_t lowest, struct err *e)
 
     for (int i = 0; i < r->plan->n_nodes * PENDING_LANES && rc >= 0; i++) {
         const struct plan_node *n = &r->plan->nodes[i / PENDING_LANES];
-        const char *name = pending_horizon_name(n->id, i % PENDING_LANES, &r->pending->scratch);
+        struct number_key key = NUMBER(SUPPRESSED_UNTIL, n->id, i % PENDING_LANES);
         int64_t horizon = INT64_MIN;
 
         if (n->traits.waits != NULL)
-            rc = r->store->ops->number_get(r->store, name, &horizon, e);
+            rc = r->store->ops->number_get(r->store, key, &horizon, e);
         if (rc >= 0 && horizon > lowest)
-            rc = r->store->ops->number_put(r->store, name, lowest, e);
+            rc = r->store->ops->number_put(r->store, key, lowest, e);
     }
     return rc < 0 ? rc : 0;
 }
@@ -505,7 +478,7 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
         struct store *s = o->run->store;
         int64_t horizon = INT64_MAX;
 
-        rc = s->ops->number_get(s, pending_horizon_name(o->node->id, 0, &l->scratch), &horizon, e);
+        rc = s->ops->number_get(s, NUMBER(SUPPRESSED_UNTIL, o->node->id, 0), &horizon, e);
         own.retimes = x->at > horizon;
     }
     change_scope(o->run, own);

@@ -13,19 +13,8 @@
 #include "runtime/engine/store.h"
 #include "runtime/record/keys/key_text.h"
 
-// The name of a flag in the job database that marks a job version as running in shadow mode. The
-// flag is cleared by the version's first commit after it becomes the primary.
-#define SHADOW_NUMBER "following"
-// The name of a flag that the database has suppressed outputs, which another one had published.
-#define MUTED_NUMBER "muted"
-// The name of a number that only a database which has replaced a lost one has (lost_database.h).
-#define LOST_STATE_NUMBER "lost:state"
-// The name of the number of outputs and deliveries that such a version must publish first.
-#define OWED_NUMBER "compared:owed"
 // What a callback of the store's `unmute` may return, besides 0 and errors.
 enum { OWED_DELETE = 1, OWED_STOP };
-// A failed record's enum already_published flags are stored under this prefix plus the record's id.
-#define PUBLISHED_PREFIX "spent:"
 // The skip reason for a record that failed during a rebuild, but whose effect is in the migrated
 // state. The text is stored and compared, so it must not change.
 #define PAIR_COUNTED "the previous version has counted it in what was carried over"

@@ -17,13 +17,12 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/engine/restore/divergence.h"
 
-static int retry(struct store *s, struct parked_row *row, const struct decision *d, int64_t now,
-                 struct arena *a, struct err *e)
+static int retry(struct store *s, struct parked_row *row, const struct decision *d, int64_t now, struct err *e)
 {
     int rc = decision_may_retry(row, e);
 
     if (rc == 0 && d->kind == DECISION_OVERWRITE && row->class != LEAT_ESINK)
-        rc = s->ops->number_put(s, arena_printf(a, MAY_OVERWRITE "%lld", (long long)row->id), 1, e);
+        rc = s->ops->number_put(s, NUMBER(MAY_OVERWRITE, .a = row->id), 1, e);
     row->state = PARKED_RETRY;
     row->next_at = now;
     return rc == 0 ? s->ops->park_update(s, row, e) : rc;
@@ -87,12 +86,12 @@ static int apply(struct store *s, const struct decision *d, int64_t now, struct 
         return rc;
     if ((d->kind == DECISION_EDIT || d->kind == DECISION_SKIP) &&
         !bytes_eq_str(row.entry, COMMANDS_ENTRY) &&
-        (rc = s->ops->number_put(s, DIVERGED_DEAD_LETTERS_NUMBER, 1, e)) != 0)
+        (rc = s->ops->number_put(s, NUMBER(DIVERGED_DEAD_LETTERS), 1, e)) != 0)
         return rc;
     switch (d->kind) {
     case DECISION_RETRY:
     case DECISION_OVERWRITE:
-        return retry(s, &row, d, now, a, e);
+        return retry(s, &row, d, now, e);
     case DECISION_EDIT:
         row.edited = d->value;
         return s->ops->park_update(s, &row, e);
@@ -114,7 +113,7 @@ static int rule(struct store *s, const struct ruling *ruling, struct err *e)
     if (r.reason.n == 0)
         return err_set(e, LEAT_EINVAL, "a reason is required for this action");
     if (r.kind == RULING_SINK_DROP &&
-        (rc = s->ops->number_put(s, DIVERGED_DEAD_LETTERS_NUMBER, 1, e)) != 0)
+        (rc = s->ops->number_put(s, NUMBER(DIVERGED_DEAD_LETTERS), 1, e)) != 0)
         return rc;
     if (r.kind >= RULING_SINK_PAUSE)
         return delivery_rule(s, &r, e);

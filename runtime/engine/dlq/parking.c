@@ -393,12 +393,10 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
 static int spend_if_muted(struct parking *p, int64_t id, struct err *e)
 {
     struct pending_scope scope = p->run->pending->scope;
-    char name[48];
 
     if (!scope.drops && !scope.spends)
         return 0;
-    snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)id);
-    return p->store->ops->number_put(p->store, name, PUBLISHED_OUTPUTS, e);
+    return p->store->ops->number_put(p->store, NUMBER(PUBLISHED, .a = id), PUBLISHED_OUTPUTS, e);
 }
 
 int parking_add(struct parking *p, const struct parking_record *rec, int class, const char *message,
@@ -545,28 +543,19 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     return rc;
 }
 
-static int number_of_row(struct parking *p, const char *prefix, int64_t id, bool take, int64_t *v,
-                         struct err *e)
-{
-    char name[48];
-    int rc;
-
-    *v = 0;
-    snprintf(name, sizeof name, "%s%lld", prefix, (long long)id);
-    rc = p->store->ops->number_get(p->store, name, v, e);
-    return rc == 1 && take ? p->store->ops->number_drop(p->store, name, e) : rc;
-}
-
 // Runs the row's record, and deletes the row or adds a new holder for it.
 static int try_row(struct parking *p, struct parked_row *row, const struct parking_again *again,
                    struct err *e)
 {
     struct err why = {0};
-    int64_t spent, overwrite;
-    int rc = number_of_row(p, PUBLISHED_PREFIX, row->id, false, &spent, e);
+    struct store *s = p->store;
+    int64_t spent = 0, overwrite = 0;
+    int rc = s->ops->number_get(s, NUMBER(PUBLISHED, .a = row->id), &spent, e);
 
     if (rc >= 0)
-        rc = number_of_row(p, MAY_OVERWRITE, row->id, true, &overwrite, e);
+        rc = s->ops->number_get(s, NUMBER(MAY_OVERWRITE, .a = row->id), &overwrite, e);
+    if (rc == 1)
+        rc = s->ops->number_drop(s, NUMBER(MAY_OVERWRITE, .a = row->id), e);
     if (rc < 0)
         return rc;
     parking_begin(p, record_locks_own(row->entry, row->key));

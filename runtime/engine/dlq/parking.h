@@ -9,10 +9,6 @@
 #include "runtime/engine/job_counters.h"
 #include "runtime/engine/run/run_trace.h"
 
-// This prefix and the id of a parked row name a number that lets its next try overwrite newer data.
-#define MAY_OVERWRITE "overwrite:"
-
-
 // The result of record_locks_worst_blocker.
 struct worst_blocker {
     int64_t id, keys;

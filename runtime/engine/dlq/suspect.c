@@ -85,9 +85,9 @@ void suspect_close(struct suspect *s)
     leave_gate(s);
 }
 
-static void name_of(const struct suspect *s, char out[64])
+static void identify(const struct suspect *s, char out[64])
 {
-    snprintf(out, 64, "crash:%d:%016" PRIx64 ":%d:%" PRId64, (int)s->phase, s->id.entry,
+    snprintf(out, 64, "%d:%016" PRIx64 ":%d:%" PRId64, (int)s->phase, s->id.entry,
              s->id.partition, s->id.offset);
 }
 
@@ -99,18 +99,18 @@ static bool gives_up(const struct suspect *s)
 static int write_count(void *arg, struct store *st, struct store_commit *c, struct err *e)
 {
     struct suspect *s = arg;
-    char name[64];
+    char record[64];
     int64_t n = 0;
     int rc;
 
     (void)c;
-    name_of(s, name);
-    rc = st->ops->number_get(st, name, &n, e);
+    identify(s, record);
+    rc = st->ops->number_get(st, NUMBER(CRASHES, record), &n, e);
     if (rc < 0)
         return rc;
     s->crashes = s->counted ? n : n + 1;
-    return gives_up(s) ? st->ops->number_drop(st, name, e)
-                       : st->ops->number_put(st, name, n + 1, e);
+    return gives_up(s) ? st->ops->number_drop(st, NUMBER(CRASHES, record), e)
+                       : st->ops->number_put(st, NUMBER(CRASHES, record), n + 1, e);
 }
 
 // One more than the file has, in a transaction of its own. When the job gives up, its next start
@@ -124,11 +124,11 @@ static int count(struct suspect *s, struct job *j, int64_t now, struct err *e)
 // It was counted before it ran alone.
 static int recall(struct suspect *s, struct store *st, struct err *e)
 {
-    char name[64];
+    char record[64];
     int rc;
 
-    name_of(s, name);
-    rc = st->ops->number_get(st, name, &s->crashes, e);
+    identify(s, record);
+    rc = st->ops->number_get(st, NUMBER(CRASHES, record), &s->crashes, e);
     return rc < 0 ? rc : 0;
 }
 
@@ -196,10 +196,10 @@ void suspect_passed(struct suspect *s)
 
 static int drop_count(const struct suspect *s, struct store *st, struct err *e)
 {
-    char name[64];
+    char record[64];
 
-    name_of(s, name);
-    return st->ops->number_drop(st, name, e);
+    identify(s, record);
+    return st->ops->number_drop(st, NUMBER(CRASHES, record), e);
 }
 
 int suspect_write(struct suspect *s, struct store *st, struct err *e)

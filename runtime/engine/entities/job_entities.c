@@ -25,13 +25,6 @@
 #include "runtime/plan/entities/command_caller.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-#define SEQUENCE_NUMBER "entity:sequence"
-#define AHEAD_NUMBER "entity:ahead"
-#define DECIDED_NUMBER "entity:decided"
-#define TYPED_NUMBER "entity:typed"
-#define IDENTIFIED_NUMBER "entity:identified"
-#define SENT_UNTIL_NUMBER "entity:sent_until"
-
 enum { EXPIRE_AT_LEAST = 256 }; // results per step, besides two for each new one
 enum { EXPECT_MS = 10 };
 enum { KEEP_FAILURES_MS = 7 * 24 * 3600 * 1000 };
@@ -101,17 +94,17 @@ int job_entities_load(struct job *j, struct err *e)
                                .has_warned = x->has_warned,
                                .noted_untyped = x->noted_untyped,
                                .noted_no_ids = x->noted_no_ids};
-    int rc = s->ops->number_get(s, SEQUENCE_NUMBER, &n->log.sequence, e);
+    int rc = s->ops->number_get(s, NUMBER(ENTITY_SEQUENCE), &n->log.sequence, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, AHEAD_NUMBER, &n->log.ahead, e);
+        rc = s->ops->number_get(s, NUMBER(ENTITY_AHEAD), &n->log.ahead, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, DECIDED_NUMBER, &n->decided, e);
+        rc = s->ops->number_get(s, NUMBER(ENTITY_DECIDED), &n->decided, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, SENT_UNTIL_NUMBER, &n->sent_until, e);
+        rc = s->ops->number_get(s, NUMBER(ENTITY_SENT_UNTIL), &n->sent_until, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, TYPED_NUMBER, &n->typed, e);
+        rc = s->ops->number_get(s, NUMBER(ENTITY_TYPED), &n->typed, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, IDENTIFIED_NUMBER, &n->identified, e);
+        rc = s->ops->number_get(s, NUMBER(ENTITY_IDENTIFIED), &n->identified, e);
     if (rc >= 0)
         rc = s->results->refusals(s, &x->refusals, e);
     x->now = *n;
@@ -622,13 +615,13 @@ bool job_entities_must_stop(const struct job *j, const char *entry)
 
 // --- the commit ---
 
-static int put_changed(struct store *s, const char *name, int64_t now, int64_t *stored,
+static int put_changed(struct store *s, struct number_key key, int64_t now, int64_t *stored,
                        struct err *e)
 {
     bool same = now == *stored;
 
     *stored = now; // an abort loads it again
-    return same ? 0 : s->ops->number_put(s, name, now, e);
+    return same ? 0 : s->ops->number_put(s, key, now, e);
 }
 
 static bool is_command_topic(const struct plan *p, struct bytes topic)
@@ -681,18 +674,19 @@ int job_entities_write(struct job *j, struct err *e)
 {
     struct job_entities *x = j->entities;
     struct store *s = j->store;
-    int rc = put_changed(s, SEQUENCE_NUMBER, x->now.log.sequence, &x->stored.log.sequence, e);
+    int rc =
+        put_changed(s, NUMBER(ENTITY_SEQUENCE), x->now.log.sequence, &x->stored.log.sequence, e);
 
     if (rc == 0)
-        rc = put_changed(s, AHEAD_NUMBER, x->now.log.ahead, &x->stored.log.ahead, e);
+        rc = put_changed(s, NUMBER(ENTITY_AHEAD), x->now.log.ahead, &x->stored.log.ahead, e);
     if (rc == 0)
-        rc = put_changed(s, DECIDED_NUMBER, x->now.decided, &x->stored.decided, e);
+        rc = put_changed(s, NUMBER(ENTITY_DECIDED), x->now.decided, &x->stored.decided, e);
     if (rc == 0)
-        rc = put_changed(s, SENT_UNTIL_NUMBER, x->now.sent_until, &x->stored.sent_until, e);
+        rc = put_changed(s, NUMBER(ENTITY_SENT_UNTIL), x->now.sent_until, &x->stored.sent_until, e);
     if (rc == 0)
-        rc = put_changed(s, TYPED_NUMBER, x->now.typed, &x->stored.typed, e);
+        rc = put_changed(s, NUMBER(ENTITY_TYPED), x->now.typed, &x->stored.typed, e);
     if (rc == 0)
-        rc = put_changed(s, IDENTIFIED_NUMBER, x->now.identified, &x->stored.identified, e);
+        rc = put_changed(s, NUMBER(ENTITY_IDENTIFIED), x->now.identified, &x->stored.identified, e);
     if (rc == 0 && x->now.sent_until != 0)
         rc = outputs_sift(&j->run.out, is_sent_command, j, e);
     if (rc == 0 && x->has_refused)

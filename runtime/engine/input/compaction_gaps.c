@@ -6,21 +6,14 @@
 #include "runtime/plan/plan.h"
 #include "runtime/plan/editions/recompute_advice.h"
 
-enum { NAME_BYTES = 300 };
-
-static const char *name_of(const struct compaction_gaps *c, const char *what, char out[NAME_BYTES])
-{
-    snprintf(out, NAME_BYTES, "compacted %s %.255s/%d", what, c->topic, c->partition);
-    return out;
-}
-
 int compaction_gaps_load(struct compaction_gaps *c, struct store *s, struct err *e)
 {
-    char name[NAME_BYTES];
-    int rc = s->ops->number_get(s, name_of(c, "expected", name), &c->expected_end, e);
+    int rc = s->ops->number_get(s, NUMBER(COMPACTED_EXPECTED, c->topic, c->partition),
+                                &c->expected_end, e);
 
     if (rc == 1)
-        rc = s->ops->number_get(s, name_of(c, "missed", name), &c->missed_end, e);
+        rc = s->ops->number_get(s, NUMBER(COMPACTED_MISSED, c->topic, c->partition), &c->missed_end,
+                                e);
     return rc < 0 ? rc : 0;
 }
 
@@ -41,12 +34,13 @@ void compaction_gaps_note(struct compaction_gaps *c, int64_t first, int64_t end)
 
 int compaction_gaps_write(const struct compaction_gaps *c, struct store *s, struct err *e)
 {
-    char name[NAME_BYTES];
-
     if (!c->changed)
         return 0;
-    int rc = s->ops->number_put(s, name_of(c, "expected", name), c->expected_end, e);
-    return rc != 0 ? rc : s->ops->number_put(s, name_of(c, "missed", name), c->missed_end, e);
+    int rc = s->ops->number_put(s, NUMBER(COMPACTED_EXPECTED, c->topic, c->partition),
+                                c->expected_end, e);
+    return rc != 0 ? rc
+                   : s->ops->number_put(s, NUMBER(COMPACTED_MISSED, c->topic, c->partition),
+                                        c->missed_end, e);
 }
 
 void compaction_gaps_stored(struct compaction_gaps *c)

@@ -9,13 +9,10 @@
 // A record whose unchanged values have been filled in is parked as the completed row. By the time
 // of its retry, the stored row may be a later version.
 //
-// Where the events do not tell the right result, the job warns, and counts in _leat_numbers:
+// Where the events do not tell the right result, the job warns, and counts the cases
+// (NUMBER_STALE_ROWS, NUMBER_DOUBTFUL_NULLS and NUMBER_SHARED_KEYS).
 //
-//   stale-rows:ID       rows that the last snapshot of their table lacks
-//   doubtful-nulls:ID   changes whose nulls may stand for an unchanged value or an array's rows
-//   shared-keys:ID      changes that may have lost or revived a row under a deferrable key
-//
-// It also warns of a key that is not unique. One such key is tracked, in duplicate-*:ID:
+// It also warns of a key that is not unique. One such key is tracked, in NUMBER_DUPLICATE_*:
 //
 //   state       event                                       next state
 //   none        an insert overwrites another row            suspected
@@ -37,16 +34,15 @@
 #include "runtime/engine/input/debezium_rows.h"
 #include "runtime/engine/run/run.h"
 
-enum { NAME_BYTES = 300 };
 // A snapshot whose last row is not marked counts as finished when it has had no row for this long.
 enum { SNAPSHOT_SILENCE_MS = 60000 };
 
 // The numbers that describe the tracked key. DUPLICATE_KEY is from hash_key, or 0 if there is none.
 enum { DUPLICATE_KEY, DUPLICATE_TABLE, DUPLICATE_TIME, DUPLICATE_PARTITION, DUPLICATE_OFFSET };
 
-static const char *const duplicate_numbers[] = {"duplicate-key", "duplicate-table",
-                                                "duplicate-time", "duplicate-partition",
-                                                "duplicate-offset"};
+static const enum number_kind duplicate_numbers[] = {
+    NUMBER_DUPLICATE_KEY, NUMBER_DUPLICATE_TABLE, NUMBER_DUPLICATE_TIME, NUMBER_DUPLICATE_PARTITION,
+    NUMBER_DUPLICATE_OFFSET};
 
 struct duplicate_key {
     int64_t of[ARRAY_LEN(duplicate_numbers)];
@@ -89,52 +85,47 @@ static const struct debezium_rows *rows_of(const struct run *r, const struct inp
 
 // --- warnings ---
 
-static const char *number_name(const struct run *r, const struct input_source *s, const char *what,
-                               char out[NAME_BYTES])
+static struct number_key source_number(const struct run *r, const struct input_source *s,
+                                       enum number_kind kind)
 {
-    snprintf(out, NAME_BYTES, "%s:%s", what, r->plan->nodes[s->node].id);
-    return out;
+    return (struct number_key){.kind = kind, .owner = r->plan->nodes[s->node].id};
 }
 
-static int count(struct run *r, const struct input_source *s, const char *what, int more,
+static int count(struct run *r, const struct input_source *s, enum number_kind what, int more,
                  struct err *e)
 {
-    char name[NAME_BYTES];
     int64_t n = 0;
-    int rc = run_number_get(r, number_name(r, s, what, name), &n, e);
+    int rc = run_number_get(r, source_number(r, s, what), &n, e);
 
-    return rc < 0 ? rc : run_number_put(r, name, n + more > 0 ? n + more : 0, e);
+    return rc < 0 ? rc
+                  : run_number_put(r, source_number(r, s, what), n + more > 0 ? n + more : 0, e);
 }
 
 static int set_stale(struct run *r, const struct input_source *s, int64_t n, struct err *e)
 {
-    char name[NAME_BYTES];
-
     stage_of(r, s)->knows_stale = false;
-    return run_number_put(r, number_name(r, s, "stale-rows", name), n, e);
+    return run_number_put(r, source_number(r, s, NUMBER_STALE_ROWS), n, e);
 }
 
 static int load_duplicate(struct run *r, const struct input_source *s, struct duplicate_key *k,
                           struct err *e)
 {
-    char name[NAME_BYTES];
     int rc = 0;
 
     *k = (struct duplicate_key){0};
     for (size_t i = 0; i < ARRAY_LEN(k->of) && rc >= 0 && (i == 0 || k->of[0] != 0); i++)
-        rc = run_number_get(r, number_name(r, s, duplicate_numbers[i], name), &k->of[i], e);
+        rc = run_number_get(r, source_number(r, s, duplicate_numbers[i]), &k->of[i], e);
     return rc < 0 ? rc : 0;
 }
 
 static int save_duplicate(struct run *r, const struct input_source *s, struct duplicate_key k,
                           struct err *e)
 {
-    char name[NAME_BYTES];
     int rc = 0;
 
     stage_of(r, s)->knows_duplicate = false;
     for (size_t i = 0; i < ARRAY_LEN(k.of) && rc == 0; i++)
-        rc = run_number_put(r, number_name(r, s, duplicate_numbers[i], name), k.of[i], e);
+        rc = run_number_put(r, source_number(r, s, duplicate_numbers[i]), k.of[i], e);
     return rc;
 }
 
@@ -264,13 +255,13 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
                       s->plan->topic, ev->partition, (long long)ev->offset);
     }
     if (o->doubtful_null.n > 0 || has_null_array)
-        rc = count(r, s, "doubtful-nulls", 1, e);
+        rc = count(r, s, NUMBER_DOUBTFUL_NULLS, 1, e);
     if (rc == 0 && (o->may_lose_row || o->may_revive_row))
-        rc = count(r, s, "shared-keys", 1, e);
+        rc = count(r, s, NUMBER_SHARED_KEYS, 1, e);
     if (rc != 0 || o->more_stale == 0)
         return rc;
     d->knows_stale = false;
-    return count(r, s, "stale-rows", o->more_stale, e);
+    return count(r, s, NUMBER_STALE_ROWS, o->more_stale, e);
 }
 
 // Lists stale rows. Until the job has caught up, the rest of the snapshot may be waiting in other
@@ -279,11 +270,10 @@ static void list_stale(struct run *r, const struct input_source *s, int64_t lag,
                        bool may_read, struct diagnostics *out)
 {
     struct debezium_stage *d = stage_of(r, s);
-    char name[NAME_BYTES];
 
     if (!d->knows_stale && may_read) {
         d->n_stale = 0;
-        d->knows_stale = run_number_get(r, number_name(r, s, "stale-rows", name), &d->n_stale,
+        d->knows_stale = run_number_get(r, source_number(r, s, NUMBER_STALE_ROWS), &d->n_stale,
                                         &(struct err){0}) >= 0;
     }
     bool has_stale = d->n_stale > 0 && now >= d->snapshot_until;

@@ -6,39 +6,31 @@
 #include <stdio.h>
 
 enum { CLOCKS_APART_MS = 20 }; // tolerance between wall-clock and monotonic readings
-enum { NAME_BYTES = 300 };
 
 bool input_is_same_topic(struct uuid known, const struct source_topic *is)
 {
     return uuid_eq(known, is->id) || (is->remote && (uuid_is_zero(known) || uuid_is_zero(is->id)));
 }
 
-static const char *anchor_name(const struct inputs *in, const struct input_part *p,
-                               const char *field, char out[NAME_BYTES])
-{
-    snprintf(out, NAME_BYTES, "anchor %s %.255s/%d", field, in->sources[p->source].plan->topic,
-             p->partition);
-    return out;
-}
-
 int input_load_anchor(struct inputs *in, struct input_part *p, struct err *e)
 {
     struct store *s = in->store;
-    char name[NAME_BYTES];
+    const char *topic = in->sources[p->source].plan->topic;
 
     p->anchor = (struct source_mark){0};
     if (p->log->ops->remote == NULL)
         return 0;
-    int rc = s->ops->number_get(s, anchor_name(in, p, "offset", name), &p->anchor.offset, e);
+    int rc =
+        s->ops->number_get(s, NUMBER(ANCHOR_OFFSET, topic, p->partition), &p->anchor.offset, e);
     if (rc == 1)
-        rc = s->ops->number_get(s, anchor_name(in, p, "mark", name), &p->anchor.sign, e);
+        rc = s->ops->number_get(s, NUMBER(ANCHOR_MARK, topic, p->partition), &p->anchor.sign, e);
     return rc < 0 ? rc : 0;
 }
 
 int input_write_anchor(struct inputs *in, struct input_part *p, struct err *e)
 {
     struct store *s = in->store;
-    char name[NAME_BYTES];
+    const char *topic = in->sources[p->source].plan->topic;
 
     if (p->log->ops->remote == NULL)
         return 0;
@@ -49,9 +41,10 @@ int input_write_anchor(struct inputs *in, struct input_part *p, struct err *e)
     }
     if (!p->has_new_anchor)
         return 0;
-    int rc = s->ops->number_put(s, anchor_name(in, p, "offset", name), p->anchor.offset, e);
-    return rc != 0 ? rc
-                   : s->ops->number_put(s, anchor_name(in, p, "mark", name), p->anchor.sign, e);
+    int rc = s->ops->number_put(s, NUMBER(ANCHOR_OFFSET, topic, p->partition), p->anchor.offset, e);
+    return rc != 0
+               ? rc
+               : s->ops->number_put(s, NUMBER(ANCHOR_MARK, topic, p->partition), p->anchor.sign, e);
 }
 
 // An anchor counts only below the stored mark, which a resumed or new input does not have. Any

@@ -13,14 +13,10 @@
 
 #include "runtime/engine/deploy/shadow_job_version.h"
 
-enum { NAME_BYTES = 300 };
-
-static const char *name_of(const struct inputs *in, const struct input_part *p, const char *what,
-                           char out[NAME_BYTES])
+static struct number_key part_number(const struct inputs *in, const struct input_part *p,
+                                     enum number_kind kind)
 {
-    snprintf(out, NAME_BYTES, "%s %.255s/%d", what, in->sources[p->source].plan->topic,
-             p->partition);
-    return out;
+    return (struct number_key){.kind = kind, in->sources[p->source].plan->topic, p->partition};
 }
 
 // Outbox rows are numbered from 1, and deleting the first rows does not advance the start offset.
@@ -34,7 +30,6 @@ void input_note_lost(const struct inputs *in, struct input_part *p)
 
 int input_find_missed(struct inputs *in, struct input_part *p, struct err *e)
 {
-    char name[NAME_BYTES];
     int rc = p->log->ops->has_lost_rows != NULL
                  ? p->log->ops->has_lost_rows(p->log, p->committed, e)
                  : 0;
@@ -42,7 +37,7 @@ int input_find_missed(struct inputs *in, struct input_part *p, struct err *e)
     if (rc != 1)
         return rc;
     p->has_missed = true;
-    rc = in->store->ops->number_get(in->store, name_of(in, p, "missed", name), &(int64_t){0}, e);
+    rc = in->store->ops->number_get(in->store, part_number(in, p, NUMBER_MISSED), &(int64_t){0}, e);
     p->misses_rows = rc == 0;
     return rc < 0 ? rc : 0;
 }
@@ -66,12 +61,11 @@ static bool counts_unread(const struct inputs *in, const struct input_part *p)
 // Release 0.2.0 stored no count, so none of its records are known to have been read.
 int input_load_read(struct inputs *in, struct input_part *p, struct err *e)
 {
-    char name[NAME_BYTES];
     int64_t unread = p->committed;
 
     if (p->committed < 0 || !counts_unread(in, p))
         return 0;
-    int rc = in->store->ops->number_get(in->store, name_of(in, p, "unread", name), &unread, e);
+    int rc = in->store->ops->number_get(in->store, part_number(in, p, NUMBER_UNREAD), &unread, e);
     p->n_read = p->stored_n_read = p->committed - unread;
     return rc < 0 ? rc : 0;
 }
@@ -79,16 +73,13 @@ int input_load_read(struct inputs *in, struct input_part *p, struct err *e)
 // Notes that the version or lost database which the job follows has read a former topic.
 static int write_gone(struct inputs *in, const struct input_source *s, struct err *e)
 {
-    char name[NAME_BYTES];
-
     for (size_t i = 0; i < in->lead->n_offsets; i++) {
         const struct store_offset *o = &in->lead->offsets[i];
 
         if (o->partition < 0 || strcmp(o->topic, s->plan->topic) != 0 ||
             input_is_same_topic(o->topic_id, &s->topic))
             continue;
-        snprintf(name, sizeof name, "gone %.255s", o->topic);
-        return in->store->ops->number_put(in->store, name, 1, e);
+        return in->store->ops->number_put(in->store, NUMBER(GONE, o->topic), 1, e);
     }
     return 0;
 }
@@ -96,16 +87,15 @@ static int write_gone(struct inputs *in, const struct input_source *s, struct er
 int input_write_lost(struct inputs *in, const struct input_part *p, struct err *e)
 {
     struct store *s = in->store;
-    char name[NAME_BYTES];
-    int rc = p->misses_rows ? s->ops->number_put(s, name_of(in, p, "missed", name), 1, e) : 0;
+    int rc = p->misses_rows ? s->ops->number_put(s, part_number(in, p, NUMBER_MISSED), 1, e) : 0;
 
     if (rc == 0 && p->committed < 0 && p->lost > 0)
-        rc = s->ops->number_put(s, name_of(in, p, "began", name), p->lost, e);
+        rc = s->ops->number_put(s, part_number(in, p, NUMBER_BEGAN), p->lost, e);
     if (rc == 0 && p->committed < 0 && p->slot == 0 && in->lead != NULL)
         rc = write_gone(in, &in->sources[p->source], e);
     bool is_stored = p->next - p->n_read == p->committed - p->stored_n_read &&
                      (p->stored_n_read > 0 || p->n_read == 0);
     if (rc == 0 && !is_stored && counts_unread(in, p))
-        rc = s->ops->number_put(s, name_of(in, p, "unread", name), p->next - p->n_read, e);
+        rc = s->ops->number_put(s, part_number(in, p, NUMBER_UNREAD), p->next - p->n_read, e);
     return rc;
 }

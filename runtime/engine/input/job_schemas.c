@@ -545,12 +545,11 @@ void schemas_count_altered(struct schemas *s, int node)
 
 static int write_altered(const struct schemas *s, int node, struct store *store, struct err *e)
 {
-    char name[sizeof ALTERED_NUMBER + 255];
+    struct number_key key = NUMBER(ALTERED, s->plan->nodes[node].source.topic);
     int64_t n = 0;
 
-    snprintf(name, sizeof name, ALTERED_NUMBER "%.255s", s->plan->nodes[node].source.topic);
-    int rc = store->ops->number_get(store, name, &n, e);
-    return rc < 0 ? rc : store->ops->number_put(store, name, n + s->sides[node][0].n_altered, e);
+    int rc = store->ops->number_get(store, key, &n, e);
+    return rc < 0 ? rc : store->ops->number_put(store, key, n + s->sides[node][0].n_altered, e);
 }
 
 int schemas_write(struct schemas *s, struct store *store, struct err *e)

@@ -248,10 +248,10 @@ static bool needs_candidates(const struct attempt *a, const struct outputs *o, c
 static int write_readback(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     const struct readback *r = arg;
-    int rc = s->ops->number_put(s, REPEATS_NEWEST, r->newest, e);
+    int rc = s->ops->number_put(s, NUMBER(REPEATS_NEWEST), r->newest, e);
 
     (void)c;
-    return rc == 0 ? s->ops->number_put(s, REPEATS_OWN, r->n_own, e) : rc;
+    return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_OWN), r->n_own, e) : rc;
 }
 
 static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
@@ -396,7 +396,7 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
     fencing_reset(c);
     c->surplus = surplus;
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
-    int last = rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
+    int last = rc == 0 ? s->ops->number_get(s, NUMBER(REPEATS_LEFT), &c->repeats, e)
                        : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);
     return last < 0 ? last : rc;
 }

@@ -12,8 +12,6 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 
-enum { NUMBER_NAME_BYTES = sizeof ROUTED + TOPIC_NAME_MAX };
-
 struct pattern {
     const char *text;
     int kinds; // bits of enum output_kind
@@ -146,12 +144,6 @@ static void undo_first_record(void *arg)
     drop_dests_from(o, before->n_dests);
 }
 
-static const char *number_name(const char *topic, char out[NUMBER_NAME_BYTES])
-{
-    (void)snprintf(out, NUMBER_NAME_BYTES, ROUTED "%s", topic);
-    return out;
-}
-
 // Counts the topics that were opened for the pattern. A route that depends on the clock can choose
 // another topic each time that its step is repeated, and so open topics that are never counted.
 static int64_t count_open(const struct outputs *o, const char *pattern)
@@ -169,13 +161,12 @@ static int count_topic(struct run *r, const struct plan_node *to, int dest, stru
     struct routed_topics *t = o->routed;
     const char *topic = o->dests[dest].topic;
     int64_t limit = to->to.max_topics > 0 ? to->to.max_topics : ROUTE_TOPICS_DEFAULT;
-    char name[NUMBER_NAME_BYTES];
     int64_t n = 0;
-    int rc = r->store->ops->number_get(r->store, number_name(topic, name), &n, e);
+    int rc = r->store->ops->number_get(r->store, NUMBER(ROUTED, topic), &n, e);
 
     if (rc != 0)
         return rc < 0 ? rc : 0;
-    rc = run_number_get(r, number_name(to->to.topic, name), &n, e);
+    rc = run_number_get(r, NUMBER(ROUTED, to->to.topic), &n, e);
     if (rc < 0)
         return rc;
     if (n >= limit || (dest >= t->n_kept && count_open(o, to->to.topic) >= 2 * limit))
@@ -184,7 +175,7 @@ static int count_topic(struct run *r, const struct plan_node *to, int dest, stru
                        "max_topics and retry the record",
                        topic, (long long)limit, to->to.topic);
     ARRAY_PUSH(t->unsaved, t->n_unsaved, t->unsaved_cap, dest);
-    return run_number_put(r, name, n + 1, e);
+    return run_number_put(r, NUMBER(ROUTED, to->to.topic), n + 1, e);
 }
 
 // Tests whether two names differ only in '.' and '_', which Kafka does not allow.
@@ -285,11 +276,10 @@ bool routed_topics_withdraw(struct outputs *o, int dest, struct publisher *p)
 int routed_topics_write(struct outputs *o, struct store *s, struct err *e)
 {
     const struct routed_topics *t = o->routed;
-    char name[NUMBER_NAME_BYTES];
     int rc = 0;
 
     for (size_t i = 0; t != NULL && i < t->n_unsaved && rc == 0; i++)
-        rc = s->ops->number_put(s, number_name(o->dests[t->unsaved[i]].topic, name), 1, e);
+        rc = s->ops->number_put(s, NUMBER(ROUTED, o->dests[t->unsaved[i]].topic), 1, e);
     return rc;
 }
 

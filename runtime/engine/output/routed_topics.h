@@ -16,8 +16,8 @@
 //
 // Shadow mode opens no topics, and step replay opens them within the step.
 //
-// The job database has the number ROUTED + topic for each topic, and the count of a pattern's
-// topics as ROUTED + pattern. Both commit with the topic's first record, so max_topics does not
+// The job database has a NUMBER_ROUTED for each topic, and one for each pattern, which counts
+// its topics. Both commit with the topic's first record, so max_topics does not
 // depend on restarts.
 #ifndef LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 #define LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H

@@ -13,7 +13,7 @@ static struct pipeline *pipeline_of(struct store *s)
 struct queued_call {
     struct queued_write write;
     struct pipeline *pipeline;
-    const char *name;
+    struct number_key key;
     int64_t number;
 };
 
@@ -23,12 +23,18 @@ static struct queued_call *call_of(struct queued_write *w)
 }
 
 static int defer(struct pipeline *p, int (*run)(struct queued_write *w, struct err *e),
-                 const char *name, int64_t number, struct err *e)
+                 const struct number_key *key, int64_t number, struct err *e)
 {
     struct queued_call *c = write_queue_add(p->queue, sizeof *c, run);
 
     c->pipeline = p;
-    c->name = name != NULL ? arena_strdup(write_queue_arena(p->queue), name) : NULL;
+    if (key != NULL) {
+        struct arena *a = write_queue_arena(p->queue);
+
+        c->key = *key;
+        c->key.owner = key->owner != NULL ? arena_strdup(a, key->owner) : NULL;
+        c->key.detail = key->detail != NULL ? arena_strdup(a, key->detail) : NULL;
+    }
     c->number = number;
     return pipeline_check(p, e);
 }
@@ -96,16 +102,16 @@ static int run_number_put(struct queued_write *w, struct err *e)
 {
     const struct queued_call *c = call_of(w);
 
-    return c->pipeline->inner->ops->number_put(c->pipeline->inner, c->name, c->number, e);
+    return c->pipeline->inner->ops->number_put(c->pipeline->inner, c->key, c->number, e);
 }
 
-static int wrap_number_put(struct store *s, const char *name, int64_t v, struct err *e)
+static int wrap_number_put(struct store *s, struct number_key key, int64_t v, struct err *e)
 {
     struct pipeline *p = pipeline_of(s);
 
     if (pipeline_defers(p))
-        return defer(p, run_number_put, name, v, e);
-    return PIPELINE_DIRECTLY(p, p->inner->ops->number_put(p->inner, name, v, e), e);
+        return defer(p, run_number_put, &key, v, e);
+    return PIPELINE_DIRECTLY(p, p->inner->ops->number_put(p->inner, key, v, e), e);
 }
 
 struct queued_late_row {
@@ -309,7 +315,7 @@ DIRECT(schema_scan, (each, arg, e), int (*each)(void *arg, const struct store_sc
        struct err *e)
 DIRECT(inherited, (subject, each, arg, e), struct bytes subject,
        int (*each)(void *arg, const struct inherited_action *a), void *arg, struct err *e)
-DIRECT(number_get, (name, v, e), const char *name, int64_t *v, struct err *e)
+DIRECT(number_get, (key, v, e), struct number_key key, int64_t *v, struct err *e)
 DIRECT(ruling_get, (output, topic, out, e), bool output, const char *topic, struct ruling *out,
        struct err *e)
 
@@ -324,7 +330,7 @@ DIRECT_WRITE(writes_clear, (e), struct err *e)
 DIRECT_WRITE(decided, (verb, id, text, e), const char *verb, int64_t id, struct bytes text,
              struct err *e)
 DIRECT_WRITE(schema_keep, (x, e), const struct store_schema *x, struct err *e)
-DIRECT_WRITE(number_drop, (name, e), const char *name, struct err *e)
+DIRECT_WRITE(number_drop, (key, e), struct number_key key, struct err *e)
 DIRECT_WRITE(ruling_add, (r, e), struct ruling *r, struct err *e)
 DIRECT_WRITE(ruling_done, (id, result, e), int64_t id, const char *result, struct err *e)
 DIRECT_WRITE(outbox_readdress, (to, e), const struct outbox_address *to, struct err *e)

@@ -10,10 +10,6 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 
-// The job's input_mark when its first deadline fired, or 0 if its rounds have fired none. A
-// database from an earlier release has rounds without this number.
-#define FIRST_FIRING_NUMBER "diverged:first-firing"
-
 // --- the plan ---
 
 static bool writes_tables(const struct plan *p, const struct plan_node *n)
@@ -135,19 +131,19 @@ static int64_t input_mark(const struct job *j)
 
 int divergence_note_first_round(struct job *j, struct err *e)
 {
-    return run_number_put(&j->run, FIRST_FIRING_NUMBER, 0, e);
+    return run_number_put(&j->run, NUMBER(DIVERGED_FIRING), 0, e);
 }
 
 int divergence_note_firing(struct job *j, struct err *e)
 {
     int64_t first = 0;
-    int rc = run_number_get(&j->run, FIRST_FIRING_NUMBER, &first, e);
+    int rc = run_number_get(&j->run, NUMBER(DIVERGED_FIRING), &first, e);
 
     if (j->recorder.has_racing_deadlines)
         j->recorder.suspected |= DIVERGED_DEADLINES;
     if (rc != 1 || first != 0)
         return rc < 0 ? rc : 0;
-    return run_number_put(&j->run, FIRST_FIRING_NUMBER, input_mark(j), e);
+    return run_number_put(&j->run, NUMBER(DIVERGED_FIRING), input_mark(j), e);
 }
 
 int divergence_read(struct job *j, int64_t deadline_clock, int64_t *bits, struct err *e)
@@ -155,15 +151,19 @@ int divergence_read(struct job *j, int64_t deadline_clock, int64_t *bits, struct
     int64_t version = 0, earlier = 0, decided = 0, late = 0, by_clock = 0, round = 0, first = -1;
     int64_t set_back = 0;
     const struct {
-        const char *name;
+        struct number_key key;
         int64_t *value;
-    } numbers[] = {{DIVERGENCE_OF_VERSION_NUMBER, &version}, {DIVERGED_EARLIER_NUMBER, &earlier},
-                   {DIVERGED_DEAD_LETTERS_NUMBER, &decided}, {"late", &late},
-                   {DIVERGED_LATE_NUMBER, &by_clock},        {DEADLINE_ROUND_NUMBER, &round},
-                   {DEADLINE_SET_BACK_NUMBER, &set_back},    {FIRST_FIRING_NUMBER, &first}};
+    } numbers[] = {{NUMBER(DIVERGENCE), &version},
+                   {NUMBER(DIVERGED_EARLIER), &earlier},
+                   {NUMBER(DIVERGED_DEAD_LETTERS), &decided},
+                   {NUMBER(LATE), &late},
+                   {NUMBER(DIVERGED_LATE), &by_clock},
+                   {NUMBER(DEADLINE_ROUND), &round},
+                   {NUMBER(DEADLINE_SET_BACK), &set_back},
+                   {NUMBER(DIVERGED_FIRING), &first}};
 
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (j->store->ops->number_get(j->store, numbers[i].name, numbers[i].value, e) < 0)
+        if (j->store->ops->number_get(j->store, numbers[i].key, numbers[i].value, e) < 0)
             return e->code;
     // A recovery fires all deadlines at the position, which is right if they did fire there.
     bool has_raced = round > 0 && first != 0 && (first != input_mark(j) || round > deadline_clock);

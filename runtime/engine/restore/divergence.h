@@ -25,17 +25,6 @@ enum divergence {               // these values are stored
     DIVERGED_REPLACED = 512,    // an input has lost records that the job or an earlier version read
 };
 
-// The store computes this number: the bits CODE, CARRY, MUTED, RESUMED, PAUSED and REPLACED.
-#define DIVERGENCE_OF_VERSION_NUMBER "(divergence)"
-// Names in _leat_numbers: two flags, and the bits that a lost database has left to this one.
-#define DIVERGED_DEAD_LETTERS_NUMBER "diverged:dead-letters"
-#define DIVERGED_LATE_NUMBER "diverged:late"
-#define DIVERGED_EARLIER_NUMBER "diverged:earlier"
-// With a topic appended: the job has resumed that input after it was recreated or truncated.
-#define INPUT_REPLACED_NUMBER "replaced "
-// Before a topic's name: how many of its records schema resolution has changed (job_schemas.h).
-#define ALTERED_NUMBER "altered "
-
 // Tests whether it matters to state, tables or sinks between which records the deadlines fire.
 bool divergence_by_deadlines_is_possible(const struct plan *p);
 // Returns a node whose kept results depend on the order between the source's partitions, and those

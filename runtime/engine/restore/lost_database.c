@@ -28,12 +28,6 @@
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-#define UNREAD_NUMBER "lost:unread"
-#define SHARDS_NUMBER "lost:shards"
-#define BY_ROW_NUMBER "lost:by-row"
-#define INCARNATION_HIGH_NUMBER "lost:incarnation-high"
-#define INCARNATION_LOW_NUMBER "lost:incarnation-low"
-
 bool lost_database_is_recoverable(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++)
@@ -45,12 +39,12 @@ bool lost_database_is_recoverable(const struct plan *p)
 static int mark(struct store *s, int64_t state, struct uuid incarnation, struct err *e)
 {
     const uint8_t *id = incarnation.b;
-    int rc = s->ops->number_put(s, LOST_STATE_NUMBER, state, e);
+    int rc = s->ops->number_put(s, NUMBER(LOST_STATE), state, e);
 
     if (rc == 0)
-        rc = s->ops->number_put(s, INCARNATION_HIGH_NUMBER, (int64_t)load_be64(id), e);
+        rc = s->ops->number_put(s, NUMBER(LOST_ID_HIGH), (int64_t)load_be64(id), e);
     if (rc == 0)
-        rc = s->ops->number_put(s, INCARNATION_LOW_NUMBER, (int64_t)load_be64(id + 8), e);
+        rc = s->ops->number_put(s, NUMBER(LOST_ID_LOW), (int64_t)load_be64(id + 8), e);
     return rc;
 }
 
@@ -63,13 +57,13 @@ int lost_database_mark_unplaced(struct store *s, int shards, struct err *e)
 {
     int rc = mark(s, STATE_UNPLACED, s->incarnation, e);
 
-    return rc == 0 ? s->ops->number_put(s, SHARDS_NUMBER, shards, e) : rc;
+    return rc == 0 ? s->ops->number_put(s, NUMBER(LOST_SHARDS), shards, e) : rc;
 }
 
 // --- the state ---
 
 struct change {
-    const char *name;
+    struct number_key key;
     int64_t value;
 };
 
@@ -78,7 +72,7 @@ static int write_change(void *arg, struct store *s, struct store_commit *c, stru
     const struct change *change = arg;
 
     (void)c;
-    return s->ops->number_put(s, change->name, change->value, e);
+    return s->ops->number_put(s, change->key, change->value, e);
 }
 
 static int commit_number(struct job *j, struct change change, int64_t *copy, struct err *e)
@@ -93,7 +87,7 @@ static int commit_number(struct job *j, struct change change, int64_t *copy, str
 
 static int move_to(struct job *j, int64_t state, struct err *e)
 {
-    return commit_number(j, (struct change){LOST_STATE_NUMBER, state}, &j->lost->state, e);
+    return commit_number(j, (struct change){NUMBER(LOST_STATE), state}, &j->lost->state, e);
 }
 
 // The topics keep what the lost database has published, so its divergence remains.
@@ -103,10 +97,10 @@ static int write_confirmed(void *arg, struct store *s, struct store_commit *c, s
     const struct published_position *p = &j->lost->position;
     int64_t bits = (p->divergence & ~(DIVERGED_MUTED | DIVERGED_PAUSED)) |
                    (p->fingerprint != j->plan->fingerprint ? DIVERGED_CODE : 0);
-    int rc = s->ops->number_put(s, DIVERGED_EARLIER_NUMBER, bits, e);
+    int rc = s->ops->number_put(s, NUMBER(DIVERGED_EARLIER), bits, e);
 
     (void)c;
-    return rc == 0 ? s->ops->number_put(s, LOST_STATE_NUMBER, STATE_CONFIRMED, e) : rc;
+    return rc == 0 ? s->ops->number_put(s, NUMBER(LOST_STATE), STATE_CONFIRMED, e) : rc;
 }
 
 static int confirm(struct job *j, struct err *e)
@@ -124,19 +118,19 @@ static int load_numbers(struct job *j, struct err *e)
     struct lost_database x = {.job = j};
     struct store *s = j->store;
     int64_t high = 0, low = 0;
-    int rc = s->ops->number_get(s, LOST_STATE_NUMBER, &x.state, e);
+    int rc = s->ops->number_get(s, NUMBER(LOST_STATE), &x.state, e);
 
     if (rc != 1)
         return rc;
-    rc = s->ops->number_get(s, UNREAD_NUMBER, &x.unread, e);
+    rc = s->ops->number_get(s, NUMBER(LOST_UNREAD), &x.unread, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, SHARDS_NUMBER, &x.shards, e);
+        rc = s->ops->number_get(s, NUMBER(LOST_SHARDS), &x.shards, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, BY_ROW_NUMBER, &x.by_row, e);
+        rc = s->ops->number_get(s, NUMBER(LOST_BY_ROW), &x.by_row, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, INCARNATION_HIGH_NUMBER, &high, e);
+        rc = s->ops->number_get(s, NUMBER(LOST_ID_HIGH), &high, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, INCARNATION_LOW_NUMBER, &low, e);
+        rc = s->ops->number_get(s, NUMBER(LOST_ID_LOW), &low, e);
     if (rc < 0)
         return rc;
     store_be64(x.incarnation.b, (uint64_t)high);
@@ -300,8 +294,8 @@ static int write_finished(void *arg, struct store *s, struct store_commit *c, st
 
     (void)arg, (void)c;
     if (rc == 0)
-        rc = s->ops->number_put(s, REPEATS_LEFT, 0, e);
-    return rc == 0 ? s->ops->number_put(s, BY_ROW_NUMBER, 0, e) : rc;
+        rc = s->ops->number_put(s, NUMBER(REPEATS_LEFT), 0, e);
+    return rc == 0 ? s->ops->number_put(s, NUMBER(LOST_BY_ROW), 0, e) : rc;
 }
 
 int lost_database_finish(struct job *j, struct err *e)
@@ -355,10 +349,10 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
         !(has_topics && published_position_has_input(&x->position)))
         return move_to(j, STATE_NONE, e);
     x->is_uncounted = is_external(j) && !has_records && !has_only_sinks;
-    int rc =
-        commit_number(j, (struct change){UNREAD_NUMBER, max_i64(x->unread, unread)}, &x->unread, e);
+    int rc = commit_number(j, (struct change){NUMBER(LOST_UNREAD), max_i64(x->unread, unread)},
+                           &x->unread, e);
     if (rc == 0)
-        rc = commit_number(j, (struct change){BY_ROW_NUMBER, republish_knows_rows(j->plan)},
+        rc = commit_number(j, (struct change){NUMBER(LOST_BY_ROW), republish_knows_rows(j->plan)},
                            &x->by_row, e);
     if (rc != 0 || x->state == STATE_CONFIRMED || !has_other_code(j))
         return rc;
@@ -490,5 +484,5 @@ int lost_database_discard(struct job *j, struct err *e)
     if (lost_database_position(j) == NULL || fail_switch("loss_repeats_commands"))
         return 0;
     int rc = outputs_sift(&j->run.out, is_no_reply, j, e);
-    return rc == 0 ? j->store->ops->number_put(j->store, MUTED_NUMBER, 1, e) : rc;
+    return rc == 0 ? j->store->ops->number_put(j->store, NUMBER(HAS_SUPPRESSED), 1, e) : rc;
 }

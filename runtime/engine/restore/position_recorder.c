@@ -63,7 +63,7 @@ static int take_note(struct job *j, struct err *e)
                                         .now = j->now}};
     struct published_position *p = &c.position;
     int64_t repeats = 0;
-    int rc = s->ops->number_get(s, REPEATS_LEFT, &repeats, e);
+    int rc = s->ops->number_get(s, NUMBER(REPEATS_LEFT), &repeats, e);
 
     if (rc < 0 || repeats > 0) // the counts include records that the offsets do not account for
         return rc < 0 ? rc : LEAT_EAGAIN;
@@ -71,7 +71,7 @@ static int take_note(struct job *j, struct err *e)
     if (rc == 0 && j->parking.count > 0)
         rc = s->ops->park_keys(s, count_parked, &p->parked, e);
     if (rc == 0) // a round's number is its clock, unless the clock was set back
-        rc = s->ops->number_get(s, DEADLINE_ROUND_NUMBER, &p->deadline_clock, e);
+        rc = s->ops->number_get(s, NUMBER(DEADLINE_ROUND), &p->deadline_clock, e);
     p->deadline_clock = min_i64(p->deadline_clock, j->now);
     if (rc >= 0)
         rc = divergence_read(j, p->deadline_clock, &p->divergence, e);

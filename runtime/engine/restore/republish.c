@@ -360,11 +360,11 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
 
     w.is_decided = rc == 1;
     if (rc >= 0)
-        rc = s->ops->number_get(s, REPEATS_NEWEST, &w.newest, e);
+        rc = s->ops->number_get(s, NUMBER(REPEATS_NEWEST), &w.newest, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
+        rc = s->ops->number_get(s, NUMBER(REPEATS_LEFT), &w.left, e);
     if (rc >= 0)
-        rc = s->ops->number_get(s, REPEATS_OWN, &w.own, e);
+        rc = s->ops->number_get(s, NUMBER(REPEATS_OWN), &w.own, e);
     if (rc < 0)
         return rc;
     int64_t own = w.own;
@@ -372,7 +372,7 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     rc = outputs_sift(o, is_repeat, &w, e);
     arena_deinit(&w.arena);
     if (rc == 0 && w.own != own)
-        rc = s->ops->number_put(s, REPEATS_OWN, w.own, e);
+        rc = s->ops->number_put(s, NUMBER(REPEATS_OWN), w.own, e);
     if (rc == 0 && w.left <= 0)
         rc = s->ops->repeat_forget(s, NULL, e);
     if (rc == 0 && w.n_differing > 0)
@@ -392,14 +392,14 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
                  COUNTED(w.n_reused), w.reused);
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
-    return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;
+    return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_LEFT), w.left, e) : rc;
 }
 
 int republish_excuse_letter(struct run *r, const struct parked_row *row, struct err *e)
 {
     struct outputs_mark before = outputs_mark(&r->out);
     struct withholding w = {.store = r->store};
-    int rc = r->store->ops->number_get(r->store, REPEATS_LEFT, &w.left, e);
+    int rc = r->store->ops->number_get(r->store, NUMBER(REPEATS_LEFT), &w.left, e);
 
     if (rc == 1 && w.left > 0 && (rc = dead_letter_add(r, row, e)) == 0 && r->out.n > before.n) {
         const struct output_row *added = &r->out.rows[before.n];
@@ -411,7 +411,7 @@ int republish_excuse_letter(struct run *r, const struct parked_row *row, struct 
         rc = strike(&w, repeat, letter.time, e);
         outputs_undo(&r->out, before);
         if (rc == 1)
-            rc = r->store->ops->number_put(r->store, REPEATS_LEFT, w.left - 1, e);
+            rc = r->store->ops->number_put(r->store, NUMBER(REPEATS_LEFT), w.left - 1, e);
     }
     return rc < 0 && rc != LEAT_EFORK ? rc : 0;
 }
@@ -420,7 +420,7 @@ void republish_warning(struct store *s, const char *job, char *out, size_t size)
 {
     int64_t left = 0;
 
-    if (s->ops->number_get(s, REPEATS_LEFT, &left, &(struct err){0}) == 1 && left > 0)
+    if (s->ops->number_get(s, NUMBER(REPEATS_LEFT), &left, &(struct err){0}) == 1 && left > 0)
         snprintf(out, size,
                  "%lld %s published before the job was restored %s not been produced again, so its "
                  "topics and tables may disagree; `leat outbox accept %s --reason ...` stops "

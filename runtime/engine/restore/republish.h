@@ -36,11 +36,6 @@
 
 struct run;
 
-// The row of _leat_numbers with readback.newest of the last matching.
-#define REPEATS_NEWEST "repeats-newest"
-// The row with how many of REPEATS_LEFT are commands for the job's own entities.
-#define REPEATS_OWN "repeats-own"
-
 // The records of an output partition, from `known` to `there.made`, that a restored database lacks.
 struct surplus {
     struct publisher_mark there;

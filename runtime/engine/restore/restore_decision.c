@@ -50,7 +50,7 @@ enum restore_outputs restore_outputs_of(const struct plan *p, bool external)
 static int read_flags(struct store *s, int64_t *flags, struct err *e)
 {
     *flags = 0;
-    int rc = s->ops->number_get(s, RESTORE_NUMBER, flags, e);
+    int rc = s->ops->number_get(s, NUMBER(RESTORE), flags, e);
 
     return rc < 0 ? rc : 0;
 }
@@ -64,7 +64,7 @@ int restore_decision_store(struct store *s, struct ruling *r, struct err *e)
     flags |= bytes_eq_str(r->topic, RULING_ALL_OUTPUTS) ? 0 : RESTORE_NOT_OUTPUTS;
     r->topic = BYTES_LIT(RESTORE_RULING);
     if (rc == 0)
-        rc = s->ops->number_put(s, RESTORE_NUMBER, flags | RESTORE_ACCEPTED, e);
+        rc = s->ops->number_put(s, NUMBER(RESTORE), flags | RESTORE_ACCEPTED, e);
     if (rc == 0)
         rc = s->ops->ruling_add(s, r, e);
     return rc == 0 ? s->ops->ruling_done(s, r->id, "the job recovers by itself", e) : rc;
@@ -219,8 +219,8 @@ static int forget_repeats(void *arg, struct store *s, struct store_commit *c, st
     int rc = s->ops->repeat_forget(s, NULL, e);
 
     if (rc == 0)
-        rc = s->ops->number_drop(s, REPEATS_OWN, e);
-    return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, 0, e) : rc;
+        rc = s->ops->number_drop(s, NUMBER(REPEATS_OWN), e);
+    return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_LEFT), 0, e) : rc;
 }
 
 static int forget_own_commands(struct job *j, int64_t left, struct err *e)
@@ -244,7 +244,7 @@ static int end_matching(struct job *j, int64_t left, int64_t *wait_ms, struct er
 
     if (!j->status.done) // this includes sinks, whose replies are matched too
         return 0;
-    int rc = j->store->ops->number_get(j->store, REPEATS_OWN, &own, e);
+    int rc = j->store->ops->number_get(j->store, NUMBER(REPEATS_OWN), &own, e);
     if (rc < 0)
         return rc;
     bool is_complete = left <= own && !may_send_later(j);
@@ -290,11 +290,12 @@ static bool needs_decision(struct job *j)
 static int drop_flags(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     (void)arg, (void)c;
-    int rc = s->ops->number_drop(s, REPEATS_NEWEST, e);
+    int rc = 0;
 
-    if (rc == 0)
-        rc = s->ops->number_drop(s, REPEATS_OWN, e);
-    return rc == 0 ? s->ops->number_drop(s, RESTORE_NUMBER, e) : rc;
+    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
+        if (number_rows[kind].deleted == DELETED_ON_RESTORE)
+            rc = s->ops->number_drop(s, (struct number_key){.kind = kind}, e);
+    return rc;
 }
 
 int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
@@ -307,7 +308,7 @@ int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
         !j->nothing_left || j->uninformed || j->mode.arg != NULL || job_has_sealed_step(j) ||
         job_is_at_rest(j))
         return 0;
-    int rc = j->store->ops->number_get(j->store, REPEATS_LEFT, &left, e);
+    int rc = j->store->ops->number_get(j->store, NUMBER(REPEATS_LEFT), &left, e);
     if (rc < 0)
         return rc;
     if (left > 0)

@@ -10,7 +10,6 @@
 
 #include "runtime/base/err.h"
 
-#define RESTORE_NUMBER "restore"            // the row of _leat_numbers that has the flags below
 #define RESTORE_RULING "(restore)"          // the topic of the decision's row in _leat_rulings
 #define RESTORE_WHO "leat restore --finish" // the author of the overrides that a job issues itself
 

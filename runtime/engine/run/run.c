@@ -91,26 +91,31 @@ static void make_routes(struct run *r, int node, enum plan_port port)
     }
 }
 
-struct run_number *run_number_of(struct run *r, const char *name)
+struct run_number *run_number_of(struct run *r, struct number_key key)
 {
     struct run_number *x;
 
-    for (size_t i = 0; i < r->n_numbers; i++)
-        if (strcmp(r->numbers[i]->name, name) == 0)
-            return r->numbers[i];
+    ASSERT(key.detail == NULL);
+    for (size_t i = 0; i < r->n_numbers; i++) {
+        x = r->numbers[i];
+        if (x->key.kind == key.kind && x->key.a == key.a && x->key.b == key.b &&
+            (key.owner == NULL || strcmp(x->key.owner, key.owner) == 0))
+            return x;
+    }
     r->numbers = heap_realloc(r->numbers, (r->n_numbers + 1) * sizeof *r->numbers);
     x = heap_zalloc(sizeof *x);
-    x->name = heap_strdup(name);
+    x->key = key;
+    x->key.owner = x->owner = key.owner != NULL ? heap_strdup(key.owner) : NULL;
     r->numbers[r->n_numbers++] = x;
     return x;
 }
 
 static void make_counters(struct run *r)
 {
-    r->skipped = run_number_of(r, "skipped");
-    r->late = run_number_of(r, "late");
-    r->late_unchecked = run_number_of(r, "late-unchecked");
-    r->reordered = run_number_of(r, "reordered");
+    r->skipped = run_number_of(r, NUMBER(SKIPPED));
+    r->late = run_number_of(r, NUMBER(LATE));
+    r->late_unchecked = run_number_of(r, NUMBER(LATE_UNCHECKED));
+    r->reordered = run_number_of(r, NUMBER(REORDERED));
     for (int i = 0; i < r->plan->n_nodes; i++) {
         if (plan_node_has(&r->plan->nodes[i], TRAIT_AS_OF))
             r->temporal_joins[r->n_temporal_joins++] = i;
@@ -179,7 +184,7 @@ void run_close(struct run *r)
             heap_free(r->ports[i * OUT_PORTS + port].routes);
     }
     for (size_t i = 0; i < r->n_numbers; i++) {
-        heap_free(r->numbers[i]->name);
+        heap_free(r->numbers[i]->owner);
         heap_free(r->numbers[i]);
     }
     if (r->unseen != NULL && !r->unseen->is_shared)
@@ -554,7 +559,7 @@ int run_write(struct run *r, struct err *e)
     for (size_t i = 0; i < r->n_numbers && rc == 0; i++) {
         struct run_number *x = r->numbers[i];
         if (x->dirty)
-            rc = r->store->ops->number_put(r->store, x->name, x->value, e);
+            rc = r->store->ops->number_put(r->store, x->key, x->value, e);
     }
     DEBUG_ASSERT(run_is_sound(r));
     return rc;
@@ -750,29 +755,29 @@ int run_number_load(struct run *r, struct run_number *x, struct err *e)
     if (x->known)
         return 0;
     x->value = 0;
-    rc = r->store->ops->number_get(r->store, x->name, &x->value, e);
+    rc = r->store->ops->number_get(r->store, x->key, &x->value, e);
     if (rc < 0)
         return rc;
     x->known = true;
     return rc;
 }
 
-int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e)
+int run_number_get(struct run *r, struct number_key key, int64_t *v, struct err *e)
 {
-    struct run_number *x = run_number_of(r, name);
+    struct run_number *x = run_number_of(r, key);
     int rc;
 
     if (x->known && x->dirty) {
         *v = x->value;
         return 1;
     }
-    rc = r->store->ops->number_get(r->store, name, v, e);
+    rc = r->store->ops->number_get(r->store, key, v, e);
     return rc;
 }
 
-int run_number_put(struct run *r, const char *name, int64_t v, struct err *e)
+int run_number_put(struct run *r, struct number_key key, int64_t v, struct err *e)
 {
-    struct run_number *x = run_number_of(r, name);
+    struct run_number *x = run_number_of(r, key);
 
     (void)e;
     run_undo_bytes(r, x, sizeof *x);

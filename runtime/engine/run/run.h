@@ -53,7 +53,8 @@ struct run_undo {
 };
 
 struct run_number {
-    char *name;
+    struct number_key key;
+    char *owner; // the copy that `key` points to
     int64_t value;
     bool known, dirty; // the value has been loaded; the step has changed it
 };
@@ -270,8 +271,8 @@ int run_flush(struct run *r, struct err *e) LEAT_CHECKED;
 int run_write(struct run *r, struct err *e) LEAT_CHECKED;
 // Writes the samples of late records early: between records, when there are many.
 int run_trim(struct run *r, struct err *e) LEAT_CHECKED;
-// Returns the number with that name, which lives as long as the run.
-struct run_number *run_number_of(struct run *r, const char *name);
+// Returns the number with that key, which lives as long as the run.
+struct run_number *run_number_of(struct run *r, struct number_key key);
 // Reads x->value from the store, unless it is known. Returns a negative error code on failure.
 int run_number_load(struct run *r, struct run_number *x, struct err *e) LEAT_CHECKED;
 void run_count(struct run *r, struct run_number *x); // adds one; undone if the record fails

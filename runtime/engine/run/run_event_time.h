@@ -8,10 +8,6 @@
 
 #include "runtime/engine/run/run.h"
 
-// The key in the job database for the last tick of an `every` source; %s is the node's id.
-#define TICK_NUMBER "every:%s"
-enum { TICK_NAME_BYTES = 256 };
-
 // Creates the event-time state of `r`, which must be open and outlive it.
 struct run_time *run_time_new(struct run *r);
 void run_time_free(struct run_time *rt);

@@ -6,8 +6,6 @@
 
 #include "runtime/engine/run/run_event_time.h"
 
-#define HELD_AT "expiring" // the database key of the watermark at which row expiry was interrupted
-
 // How far one source allows the watermark of an operator with several inputs to advance.
 struct source_bound {
     int64_t lets; // the highest watermark allowed; never below the source's own watermark

@@ -123,7 +123,7 @@ static int tell(struct run_time *rt, int64_t at, struct err *e)
 static int hold(struct run_time *rt, int64_t w, struct err *e)
 {
     rt->held = true;
-    return run_number_put(rt->run, HELD_AT, run_tables_source_time(rt, w), e);
+    return run_number_put(rt->run, NUMBER(EXPIRING), run_tables_source_time(rt, w), e);
 }
 
 // The rows of one moment.

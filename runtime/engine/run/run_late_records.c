@@ -132,7 +132,7 @@ int run_trim(struct run *r, struct err *e)
         is_by_clock = is_by_clock || (x->clock_at != WATERMARK_NONE && is_checked(r, x->late));
     }
     if (rc == 0 && is_by_clock)
-        rc = r->store->ops->number_put(r->store, DIVERGED_LATE_NUMBER, 1, e);
+        rc = r->store->ops->number_put(r->store, NUMBER(DIVERGED_LATE), 1, e);
     r->n_samples = 0;
     r->sample_bytes.n = 0;
     return rc;
@@ -141,12 +141,9 @@ int run_trim(struct run *r, struct err *e)
 static struct run_number *counter_of(struct run *r, const struct plan_node *n)
 {
     struct run_number **of = &r->late_of[n - r->plan->nodes];
-    char name[512];
 
-    if (*of == NULL) {
-        snprintf(name, sizeof name, "late:%s", n->id);
-        *of = run_number_of(r, name);
-    }
+    if (*of == NULL)
+        *of = run_number_of(r, NUMBER(LATE_AT, n->id));
     return *of;
 }
 

@@ -27,10 +27,6 @@
 // How often the memory of a step is measured, in changes.
 enum { CHECK_MEMORY_EVERY = 64 };
 
-// Numbers in the file of a job with sinks.
-#define LATEST_NUMBER "view-changes:latest"   // the latest event time of a change
-#define REPEATS_NUMBER "view-changes:repeats" // how many changes have been numbered
-
 static bool is_view_changes(const struct plan *p, const struct plan_node *n)
 {
     return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
@@ -53,7 +49,7 @@ static bool has_room(const struct run *r)
 static int number_change(struct run *r, int64_t at, uint64_t *occurrence, struct err *e)
 {
     int64_t latest = INT64_MIN, n = 0;
-    int rc = r->deliveries != NULL ? run_number_get(r, LATEST_NUMBER, &n, e) : 0;
+    int rc = r->deliveries != NULL ? run_number_get(r, NUMBER(VIEW_LATEST), &n, e) : 0;
 
     *occurrence = 0;
     if (rc < 0 || r->deliveries == NULL)
@@ -63,15 +59,15 @@ static int number_change(struct run *r, int64_t at, uint64_t *occurrence, struct
         r->view_time = latest;
     r->knows_view_time = true;
     if (at > r->view_time)
-        return at > latest ? run_number_put(r, LATEST_NUMBER, at, e) : 0;
-    rc = run_number_get(r, REPEATS_NUMBER, &n, e);
+        return at > latest ? run_number_put(r, NUMBER(VIEW_LATEST), at, e) : 0;
+    rc = run_number_get(r, NUMBER(VIEW_REPEATS), &n, e);
     if (rc < 0)
         return rc;
     n = rc == 1 ? n + 1 : 1;
     // Each version of the job counts for itself.
     r->view_occurrence = *occurrence =
         bytes_hash(BYTES_LIT(""), (uint64_t)r->plan->version) + (uint64_t)n;
-    return run_number_put(r, REPEATS_NUMBER, n, e);
+    return run_number_put(r, NUMBER(VIEW_REPEATS), n, e);
 }
 
 static int emit_at(struct operator *o, const struct table_change *c, int64_t at, struct err *e)

@@ -1,61 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Checkpoints a job's watermarks in its database. Source watermarks are stored with their offsets,
-// and most others follow from them. The rest are written with the step, under these keys:
-//
-//   every-watermark:ID   the watermark of a clock
-//   meeting:ID           the watermark of an operator that advanced past an idle source
-//   held-back:ID         the watermark of a node that is behind its inputs, because one of them
-//                        holds it back (run_watermark_holdback.c), or row expiry or a parked record
-//   expiring             the watermark at which row expiry held the step
-//   leads                1 if the step was held; then lets:ID and silent:ID are the source bounds
-//   paused               1 if an operator has paused; then watermark:ID has each node's watermark
+// and most others follow from them. The rest are written with the step, as the numbers that
+// numbers.def lists under "watermarks".
 //
 // So the watermarks can be computed without the operators. An upgrade in place does that under the
-// old plan (projections/deploy/watermark_floors.h), and writes:
-//
-//   floor:ID             the watermark that the operator had then; only a set-back lowers it
+// old plan (projections/deploy/watermark_floors.h), and writes each operator's NUMBER_FLOOR.
 //
 // The marks of the operators' horizons (horizon.h) are stored in the same way.
 #include "runtime/engine/run/run_event_time_internal.h"
 
-#include <stdio.h>
-
 #include "runtime/base/minmax.h"
 #include "runtime/engine/horizon.h"
 #include "runtime/engine/deploy/pending_log.h"
-#include "runtime/engine/run/stored_watermarks.h"
 
-#define CLOCK_NUMBER CLOCK_PREFIX "%s"
-#define HELD_BOUNDS "leads"
-#define PAUSED "paused"
-
-enum { NAME_BYTES = 512 };
-
-// Formats the key under which the job database stores a number of the node.
-static const char *name_of(const struct run *r, const char *prefix, int node, char out[NAME_BYTES])
+static struct number_key node_number(const struct run *r, enum number_kind kind, int node)
 {
-    snprintf(out, NAME_BYTES, "%s%s", prefix, r->plan->nodes[node].id);
-    return out;
+    return (struct number_key){.kind = kind, .owner = r->plan->nodes[node].id};
 }
 
 // --- horizons ---
 
-static const char *const mark_prefixes[HORIZON_MARKS] = {
-    [MARK_EMITTED] = "emitted:", [MARK_JOINED] = "joined:", [MARK_ROWS] = "rows-expired:",
-    [MARK_RENEWED] = "renewed:", [MARK_OLDEST] = "oldest:", [MARK_OLDEST_RIGHT] = "oldest-right:"};
+static const enum number_kind mark_kinds[HORIZON_MARKS] = {
+    [MARK_EMITTED] = NUMBER_EMITTED,   [MARK_JOINED] = NUMBER_JOINED,
+    [MARK_ROWS] = NUMBER_ROWS_EXPIRED, [MARK_RENEWED] = NUMBER_RENEWED,
+    [MARK_OLDEST] = NUMBER_OLDEST,     [MARK_OLDEST_RIGHT] = NUMBER_OLDEST_RIGHT};
 
 static int load_marks(struct run_time *rt, int node, struct err *e)
 {
     struct run *r = rt->run;
     struct operator *o = r->ops[node];
-    char name[NAME_BYTES];
     int rc = 0;
 
     for (int m = 0; m < HORIZON_MARKS && rc >= 0; m++) {
         o->marks[m] = horizon_mark_unset((enum horizon_mark)m);
         if (m == MARK_ROWS ? rt->expires : o->type->horizon != NULL)
-            rc = r->store->ops->number_get(r->store, name_of(r, mark_prefixes[m], node, name),
+            rc = r->store->ops->number_get(r->store, node_number(r, mark_kinds[m], node),
                                            &o->marks[m], e);
         rt->stored[node].marks[m] = o->marks[m];
     }
@@ -66,12 +46,11 @@ static int save_marks(struct run_time *rt, int node, struct err *e)
 {
     struct run *r = rt->run;
     const int64_t *marks = r->ops[node]->marks;
-    char name[NAME_BYTES];
     int rc = 0;
 
     for (int m = 0; m < HORIZON_MARKS && rc == 0; m++) {
         if (marks[m] != rt->stored[node].marks[m])
-            rc = run_number_put(r, name_of(r, mark_prefixes[m], node, name), marks[m], e);
+            rc = run_number_put(r, node_number(r, mark_kinds[m], node), marks[m], e);
         rt->stored[node].marks[m] = marks[m];
     }
     return rc;
@@ -103,15 +82,13 @@ static int load_stored(struct run_time *rt, int node, struct err *e)
 {
     struct run *r = rt->run;
     struct stored_watermark *s = &rt->stored[node];
-    char name[NAME_BYTES];
 
     *s = (struct stored_watermark){.floor = WATERMARK_NONE};
     if (!rt->closes)
         return 0;
-    int rc =
-        r->store->ops->number_get(r->store, name_of(r, FLOOR_PREFIX, node, name), &s->floor, e);
+    int rc = r->store->ops->number_get(r->store, node_number(r, NUMBER_FLOOR, node), &s->floor, e);
     if (rc >= 0)
-        rc = r->store->ops->number_get(r->store, name_of(r, HELD_BACK_PREFIX, node, name),
+        rc = r->store->ops->number_get(r->store, node_number(r, NUMBER_DELAYED_WATERMARK, node),
                                        &s->held_back, e);
     s->has_held_back = rc == 1;
     return rc < 0 ? rc : 0;
@@ -143,20 +120,18 @@ static int save_held_back(struct run_time *rt, int node, struct err *e)
     struct stored_watermark *s = &rt->stored[node];
     int64_t w = r->ops[node]->watermark;
     bool behind = rt->closes && is_behind(rt, node);
-    char name[NAME_BYTES];
 
     if (behind == s->has_held_back && (!behind || w == s->held_back))
         return 0;
     s->has_held_back = behind;
     s->held_back = w;
-    name_of(r, HELD_BACK_PREFIX, node, name);
-    return behind ? run_number_put(r, name, w, e) : r->store->ops->number_drop(r->store, name, e);
+    struct number_key key = node_number(r, NUMBER_DELAYED_WATERMARK, node);
+    return behind ? run_number_put(r, key, w, e) : r->store->ops->number_drop(r->store, key, e);
 }
 
 static int save_meetings(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int rc = 0;
 
     for (int i = 0; i < r->plan->n_nodes && rc >= 0; i++) {
@@ -164,9 +139,9 @@ static int save_meetings(struct run_time *rt, struct err *e)
 
         if (!rt->closes || !meets(rt, i) || w <= input_minimum(rt, i, true))
             continue;
-        rc = run_number_get(r, name_of(r, MEETING_PREFIX, i, name), &kept, e);
+        rc = run_number_get(r, node_number(r, NUMBER_MEETING, i), &kept, e);
         if (rc >= 0 && w != kept)
-            rc = run_number_put(r, name, w, e);
+            rc = run_number_put(r, node_number(r, NUMBER_MEETING, i), w, e);
     }
     return rc < 0 ? rc : 0;
 }
@@ -186,17 +161,16 @@ bool run_time_raise_meeting(struct run_time *rt, int node, int64_t w, bool raise
 static int save_bounds(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int rc = 0;
 
     if (rt->held != rt->was_held)
-        rc = run_number_put(r, HELD_BOUNDS, rt->held, e);
+        rc = run_number_put(r, NUMBER(HAS_BOUNDS), rt->held, e);
     for (int i = 0; i < r->plan->n_nodes && rc == 0 && rt->held; i++) {
         if (r->plan->nodes[i].kind != NODE_SOURCE)
             continue;
-        rc = run_number_put(r, name_of(r, "lets:", i, name), rt->bounds[i].lets, e);
+        rc = run_number_put(r, node_number(r, NUMBER_BOUND_LETS, i), rt->bounds[i].lets, e);
         if (rc == 0)
-            rc = run_number_put(r, name_of(r, "silent:", i, name), rt->bounds[i].silent, e);
+            rc = run_number_put(r, node_number(r, NUMBER_BOUND_SILENT, i), rt->bounds[i].silent, e);
     }
     return rc;
 }
@@ -204,19 +178,19 @@ static int save_bounds(struct run_time *rt, struct err *e)
 static int load_bounds(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int64_t held = 0, silent;
-    int rc = r->store->ops->number_get(r->store, HELD_BOUNDS, &held, e);
+    int rc = r->store->ops->number_get(r->store, NUMBER(HAS_BOUNDS), &held, e);
 
     rt->was_held = held != 0;
     for (int i = 0; i < r->plan->n_nodes && rc >= 0 && held; i++) {
         if (r->plan->nodes[i].kind != NODE_SOURCE)
             continue;
         silent = rt->bounds[i].silent;
-        rc = r->store->ops->number_get(r->store, name_of(r, "lets:", i, name), &rt->bounds[i].lets,
-                                       e);
+        rc = r->store->ops->number_get(r->store, node_number(r, NUMBER_BOUND_LETS, i),
+                                       &rt->bounds[i].lets, e);
         if (rc >= 0)
-            rc = r->store->ops->number_get(r->store, name_of(r, "silent:", i, name), &silent, e);
+            rc = r->store->ops->number_get(r->store, node_number(r, NUMBER_BOUND_SILENT, i),
+                                           &silent, e);
         rt->bounds[i].silent = silent != 0;
     }
     return rc < 0 ? rc : 0;
@@ -225,7 +199,6 @@ static int load_bounds(struct run_time *rt, struct err *e)
 static int restore_operators(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int rc = 0;
 
     if (rt->expires)
@@ -242,7 +215,7 @@ static int restore_operators(struct run_time *rt, struct err *e)
         if (run_is_held_back(rt, i))
             w = max_i64(w, held_back_at(rt, i));
         if (rt->closes && meets(rt, i))
-            rc = run_number_get(r, name_of(r, MEETING_PREFIX, i, name), &kept, e);
+            rc = run_number_get(r, node_number(r, NUMBER_MEETING, i), &kept, e);
         w = kept > w ? kept : w;
         r->ops[i]->watermark = r->ops[i]->capped && r->ops[i]->cap < w ? r->ops[i]->cap : w;
     }
@@ -257,7 +230,6 @@ static int set_back_operator(struct run_time *rt, int node, int64_t lowest, stru
     const struct plan_node *n = &r->plan->nodes[node];
     int64_t w = input_minimum(rt, node, true), passed = lowest;
     int64_t *floor = &rt->stored[node].floor;
-    char name[NAME_BYTES];
     int rc = 0;
 
     for (int i = 0; i < n->n_inputs; i++)
@@ -267,11 +239,11 @@ static int set_back_operator(struct run_time *rt, int node, int64_t lowest, stru
     r->ops[node]->watermark = w;
     if (*floor > w) {
         *floor = w;
-        rc = run_number_put(r, name_of(r, FLOOR_PREFIX, node, name), w, e);
+        rc = run_number_put(r, node_number(r, NUMBER_FLOOR, node), w, e);
     }
     if (rc != 0 || !rt->closes || !meets(rt, node))
         return rc;
-    return run_number_put(r, name_of(r, MEETING_PREFIX, node, name), w, e);
+    return run_number_put(r, node_number(r, NUMBER_MEETING, node), w, e);
 }
 
 int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct err *e)
@@ -302,7 +274,6 @@ int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct
 int run_time_save(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int rc = save_meetings(rt, e);
 
     for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
@@ -312,23 +283,23 @@ int run_time_save(struct run_time *rt, struct err *e)
     if (rc == 0)
         rc = save_bounds(rt, e);
     if (rc == 0 && rt->paused != rt->was_paused)
-        rc = run_number_put(r, PAUSED, rt->paused, e);
+        rc = run_number_put(r, NUMBER(PAUSED), rt->paused, e);
     for (int i = 0; i < r->plan->n_nodes && rc == 0 && rt->paused; i++)
-        rc = run_number_put(r, name_of(r, "watermark:", i, name), r->ops[i]->watermark, e);
+        rc = run_number_put(r, node_number(r, NUMBER_PAUSED_WATERMARK, i), r->ops[i]->watermark, e);
     return rc;
 }
 
 static int load_paused(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
-    char name[NAME_BYTES];
     int64_t paused = 0;
-    int rc = r->store->ops->number_get(r->store, PAUSED, &paused, e);
+    int rc = r->store->ops->number_get(r->store, NUMBER(PAUSED), &paused, e);
 
     for (int i = 0; i < r->plan->n_nodes && rc >= 0 && paused; i++) {
         int64_t at = INT64_MAX;
 
-        rc = r->store->ops->number_get(r->store, name_of(r, "watermark:", i, name), &at, e);
+        rc =
+            r->store->ops->number_get(r->store, node_number(r, NUMBER_PAUSED_WATERMARK, i), &at, e);
         if (rc >= 0 && at < r->ops[i]->watermark)
             r->ops[i]->watermark = at;
     }
@@ -350,7 +321,7 @@ static int load_held(struct run_time *rt, struct err *e)
     rc = t->ops->due(t, w, &at, e);
     if (rc != 0 || at > w)
         return rc;
-    rc = r->store->ops->number_get(r->store, HELD_AT, &held_at, e);
+    rc = r->store->ops->number_get(r->store, NUMBER(EXPIRING), &held_at, e);
     for (int i = 0; i < r->plan->n_nodes && rc == 1; i++)
         if (r->plan->nodes[i].n_inputs == 0 && r->ops[i]->watermark > held_at)
             r->ops[i]->watermark = held_at;
@@ -362,25 +333,18 @@ static int load_held(struct run_time *rt, struct err *e)
 int run_save_clock(struct run_time *rt, int node, struct err *e)
 {
     const struct operator *o = rt->run->ops[node];
-    char name[TICK_NAME_BYTES];
 
-    snprintf(name, sizeof name, CLOCK_NUMBER, o->node->id);
-    return run_number_put(rt->run, name, o->watermark, e);
+    return run_number_put(rt->run, NUMBER(CLOCK_WATERMARK, o->node->id), o->watermark, e);
 }
 
 // Restores an `every` source's watermark to its committed value, not the current time, so that
 // missed windows still close. Databases of earlier releases have only the last tick.
 static int restore_clock(struct operator *o, int64_t now, struct err *e)
 {
-    char name[TICK_NAME_BYTES];
-    int rc;
-
     o->watermark = now;
-    snprintf(name, sizeof name, CLOCK_NUMBER, o->node->id);
-    rc = run_number_get(o->run, name, &o->watermark, e);
-    snprintf(name, sizeof name, TICK_NUMBER, o->node->id);
+    int rc = run_number_get(o->run, NUMBER(CLOCK_WATERMARK, o->node->id), &o->watermark, e);
     if (rc == 0)
-        rc = run_number_get(o->run, name, &o->watermark, e);
+        rc = run_number_get(o->run, NUMBER(LAST_TICK, o->node->id), &o->watermark, e);
     return rc < 0 ? rc : 0;
 }
 

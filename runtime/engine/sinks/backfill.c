@@ -379,12 +379,13 @@ static bool lacks_order(struct backfill *b)
     const struct plan *p = b->job->plan;
 
     for (int i = 0; i < p->n_nodes; i++) {
-        const char *name = arena_printf(&b->arena, ROWS_NUMBER "%s", p->nodes[i].id);
         int64_t late = 0;
 
         if (b->plan.shares_address[i] &&
             (!plan_node_stores_records(&p->nodes[i]) ||
-             run_number_get(&b->job->run, name, &late, &(struct err){0}) < 0 || late > 0))
+             run_number_get(&b->job->run, NUMBER(RETRACTS_LATE, p->nodes[i].id), &late,
+                            &(struct err){0}) < 0 ||
+             late > 0))
             return true;
     }
     return false;

@@ -5,14 +5,13 @@
 
 #include "projections/inspect/replay_file.h"
 #include "projections/jobfile.h"
+#include "projections/stored_numbers.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/jobs/erasure/erased_values.h"
 #include "runtime/plan/editions/recompute_advice.h"
-
-#define STAYS "purge:stays:"
 
 enum { SAMPLED_FROM = 4096, PLACES_MAX = 8192, FIELDS_MAX = 64 };
 
@@ -26,8 +25,9 @@ static struct db *db_of(const struct event_findings *f)
     return jobfile_db(f->purge->job->instance->store);
 }
 
-static void add(struct event_findings *f, const char *name)
+static void add(void *arg, const char *name)
 {
+    struct event_findings *f = arg;
     struct event_finding *found = hashmap_get(&f->stays, bytes_str(name));
 
     if (found == NULL) {
@@ -61,34 +61,25 @@ static struct event_finding *next_finding(const struct event_findings *f, size_t
 static int load(struct job *j, void *arg, struct err *e)
 {
     struct event_findings *f = arg;
-    struct db_stmt *s = NULL;
+    struct db *db = db_of(f);
     int64_t id = 0;
-    int rc = db_query_first(
-        db_of(f), "SELECT name, value FROM _leat_numbers WHERE name GLOB 'purge:*'", NULL, &s, e);
+    int rc = numbers_each(db, NUMBER_PURGE_STAYS, add, f, e);
 
     (void)j;
-    for (; rc == 1; rc = db_next(s, e)) {
-        struct bytes name = db_column_text(s, 0);
-
-        if (bytes_starts(name, BYTES_LIT(STAYS)))
-            add(f, (const char *)name.p + strlen(STAYS));
-        else if (bytes_eq_str(name, "purge:id"))
-            id = db_column_int(s, 1);
-        else if (bytes_eq_str(name, "purge:searched"))
-            f->searched = db_column_int(s, 1);
-        else if (bytes_eq_str(name, "purge:searched_hashes"))
-            f->searched_hashes = db_column_int(s, 1);
-        else if (bytes_eq_str(name, "purge:unsearched"))
-            f->unsearched = db_column_int(s, 1);
-        else if (bytes_eq_str(name, "purge:failed_line"))
-            f->failed_line = db_column_int(s, 1);
-        else if (bytes_eq_str(name, "purge:lost"))
-            f->has_lost = true;
-    }
-    db_stmt_free(s);
-    if (id != f->purge->id)
-        f->searched_hashes = 0;
-    return rc;
+    if (rc >= 0)
+        rc = numbers_read(db, NUMBER(PURGE_ID), &id, e);
+    if (rc >= 0)
+        rc = numbers_read(db, NUMBER(PURGE_SEARCHED), &f->searched, e);
+    if (rc >= 0 && id == f->purge->id)
+        rc = numbers_read(db, NUMBER(PURGE_HASHES), &f->searched_hashes, e);
+    if (rc >= 0)
+        rc = numbers_read(db, NUMBER(PURGE_UNSEARCHED), &f->unsearched, e);
+    if (rc >= 0)
+        rc = numbers_read(db, NUMBER(PURGE_FAILED_LINE), &f->failed_line, e);
+    if (rc >= 0)
+        rc = numbers_read(db, NUMBER(PURGE_LOST), &(int64_t){0}, e);
+    f->has_lost = rc == 1;
+    return rc < 0 ? rc : 0;
 }
 
 int event_findings_load(struct event_findings *f, struct purge *p, struct err *e)
@@ -109,23 +100,24 @@ static int write_numbers(void *arg, struct store *s, struct store_commit *c, str
 {
     struct event_findings *f = arg;
     const struct event_finding *found;
-    int rc =
-        db_query_run(db_of(f),
-                     "REPLACE INTO _leat_numbers VALUES ('purge:id', ?1),"
-                     " ('purge:searched', ?2), ('purge:searched_hashes', ?3),"
-                     " ('purge:unsearched', ?4), ('purge:failed_line', ?5)",
-                     DB_ARGS(db_int(f->purge->id), db_int(f->searched), db_int(f->searched_hashes),
-                             db_int(f->unsearched), db_int(f->failed_line)),
-                     e);
+    const struct {
+        struct number_key key;
+        int64_t value;
+    } numbers[] = {{NUMBER(PURGE_ID), f->purge->id},
+                   {NUMBER(PURGE_SEARCHED), f->searched},
+                   {NUMBER(PURGE_HASHES), f->searched_hashes},
+                   {NUMBER(PURGE_UNSEARCHED), f->unsearched},
+                   {NUMBER(PURGE_FAILED_LINE), f->failed_line}};
+    int rc = 0;
 
-    (void)s, (void)c;
+    (void)c;
+    for (size_t i = 0; i < ARRAY_LEN(numbers) && rc == 0; i++)
+        rc = s->ops->number_put(s, numbers[i].key, numbers[i].value, e);
     if (rc == 0)
         rc = replay_mark_purge(db_of(f), e);
     for (size_t i = 0; rc == 0 && (found = next_finding(f, &i)) != NULL;)
-        rc = db_query_run(db_of(f),
-                          found->stays ? "REPLACE INTO _leat_numbers VALUES ('" STAYS "' || ?1, 1)"
-                                       : "DELETE FROM _leat_numbers WHERE name = '" STAYS "' || ?1",
-                          DB_ARGS(db_str(found->name)), e);
+        rc = found->stays ? s->ops->number_put(s, NUMBER(PURGE_STAYS, found->name), 1, e)
+                          : s->ops->number_drop(s, NUMBER(PURGE_STAYS, found->name), e);
     return rc;
 }
 

@@ -2,16 +2,7 @@
 //
 // What purges know about a job's events: where erased values stay in them, and whether this
 // database was searched before they were redacted. It is stored in _leat_numbers, since the values
-// are unknown afterwards. A new version takes over the first two.
-//
-//   purge:stays:OFFSET FIELD   that field has an erased value; +OFFSET is a sample of many, which
-//                              one declaration erases, and -1 stands for many unknown offsets
-//   purge:searched             the sequence number through which all erasures were searched for
-//   purge:searched_hashes      the hashes below which the purge `purge:id` has searched too
-//   purge:unsearched           how many entities could not be searched for
-//   purge:failed_line          where a trial was incomplete, or 0
-//   purge:lost                 an earlier version has lacked findings. A rebuild cannot make up for
-//                              those in events and other inputs, so all later versions have this
+// are unknown afterwards. numbers.def lists the entries under "purges".
 #ifndef LEAT_JOBS_PURGE_EVENT_FINDINGS_H
 #define LEAT_JOBS_PURGE_EVENT_FINDINGS_H
 

@@ -13,12 +13,12 @@
 #include "runtime/io/fs.h"
 
 // Patterns for FNM_EXTMATCH.
-#define NUMBER "+([0-9])"
-#define DATABASE "@(" NUMBER ".db|deployed.db|" SPOOL_FILE ")?(.tmp)?(-wal|-shm|.standby)"
+#define DIGITS "+([0-9])"
+#define DATABASE "@(" DIGITS ".db|deployed.db|" SPOOL_FILE ")?(.tmp)?(-wal|-shm|.standby)"
 #define MIGRATION "@(old|seed).tmp*"
 #define WITHOUT_ROWS                                                                               \
     "@(versions|base|checksums|owner|submitted|needs-file|seen|erasing|" JOB_ERASURES              \
-    "|" JOB_UNRESTORED "|" BACKED_UP_FILE "*|" LEFTOVERS_SWEPT_FILE "|" NUMBER                     \
+    "|" JOB_UNRESTORED "|" BACKED_UP_FILE "*|" LEFTOVERS_SWEPT_FILE "|" DIGITS                     \
     ".flight|" SPOOL_FILE SPOOL_RESTORED "|*.lock)?(.tmp)"
 
 enum place { OWN_DIRECTORY, AMONG_SHARDS, AMONG_REPLACED_JOBS };
@@ -35,7 +35,7 @@ static enum verdict judge(const struct leftovers *l, enum place place, const cha
 {
     if (place == AMONG_REPLACED_JOBS)
         return strcmp(name, l->job) == 0 ? LEFTOVER : STAYS;
-    if (matches(NUMBER "of" NUMBER, name))
+    if (matches(DIGITS "of" DIGITS, name))
         return matches(arena_printf(a, "*of%d", l->n_shards), name) ? STAYS : LEFTOVER;
     if (matches(DATABASE, name) || matches("shipment.tmp", name))
         return place == OWN_DIRECTORY && !l->is_unused ? STAYS : LEFTOVER;
@@ -78,7 +78,7 @@ static int sweep_all(const struct leftovers *l, struct arena *a, struct err *e)
     int rc = io_file_list(replaced, a, &restores, e);
 
     for (; rc == 0 && *restores != NULL; restores++)
-        if (matches(NUMBER, *restores))
+        if (matches(DIGITS, *restores))
             rc = sweep(l, arena_printf(a, "%s/" PATH_JOBS, replaced, *restores),
                        AMONG_REPLACED_JOBS, a, e);
         else

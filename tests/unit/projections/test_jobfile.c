@@ -2,10 +2,14 @@
 //
 // The job file: steps all or nothing, owners fenced, outbox, parked and late rows, and what a full
 // or failing disk leaves.
+#include <signal.h>
+#include <sqlite3.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "tests/unit/projections/fixture.h"
+#include "projections/stored_numbers.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 
@@ -108,7 +112,7 @@ static void step_is_all_or_nothing(void **state)
     open_file(fx);
     begin(fx);
     ok(fx, add_out(fx, 2, 0, "a"));
-    ok(fx, fx->s->ops->number_put(fx->s, "skipped", 3, &fx->e));
+    ok(fx, fx->s->ops->number_put(fx->s, NUMBER(SKIPPED), 3, &fx->e));
     fx->s->ops->abort(fx->s);
     assert_int_equal(fx->s->ops->outbox_waiting(fx->s), 0);
     begin(fx);
@@ -435,14 +439,95 @@ static void numbers_are_kept(void **state)
     int64_t v = 0;
 
     open_file(fx);
-    assert_int_equal(fx->s->ops->number_get(fx->s, "skipped", &v, &fx->e), 0);
+    assert_int_equal(fx->s->ops->number_get(fx->s, NUMBER(SKIPPED), &v, &fx->e), 0);
     begin(fx);
-    ok(fx, fx->s->ops->number_put(fx->s, "skipped", 3, &fx->e));
-    ok(fx, fx->s->ops->number_put(fx->s, "skipped", 4, &fx->e));
+    ok(fx, fx->s->ops->number_put(fx->s, NUMBER(SKIPPED), 3, &fx->e));
+    ok(fx, fx->s->ops->number_put(fx->s, NUMBER(SKIPPED), 4, &fx->e));
     ok(fx, commit_to(fx, 1));
     reopen(fx);
-    assert_int_equal(fx->s->ops->number_get(fx->s, "skipped", &v, &fx->e), 1);
+    assert_int_equal(fx->s->ops->number_get(fx->s, NUMBER(SKIPPED), &v, &fx->e), 1);
     assert_int_equal(v, 4);
+}
+
+static void put_without_owner(struct fixture *fx)
+{
+    open_file(fx);
+    begin(fx);
+    ok(fx, fx->s->ops->number_put(fx->s, NUMBER(LATE_AT, ""), 1, &fx->e));
+}
+
+static bool aborts(struct fixture *fx, void (*act)(struct fixture *fx))
+{
+    int status;
+    pid_t child = fork();
+
+    if (child == 0) {
+        (void)signal(SIGABRT, SIG_DFL);
+        act(fx);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    return WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
+}
+
+static void undeclared_numbers_abort(void **state)
+{
+    struct fixture *fx = *state;
+
+    open_file(fx);
+    close_file(fx);
+    assert_false(aborts(fx, open_file));
+    assert_true(aborts(fx, put_without_owner));
+    open_file(fx);
+    ok(fx, db_exec(jobfile_db(fx->s), "INSERT INTO _leat_numbers VALUES ('novel:a', 1)", &fx->e));
+    close_file(fx);
+    assert_true(aborts(fx, open_file));
+}
+
+static void numbers_migrate_by_their_owner(void **state)
+{
+    // An unchanged table called `state` does not own "lost:state".
+    struct fixture *fx = *state;
+    struct hashmap unchanged = {0};
+    struct db *db;
+    int64_t sum = 0;
+
+    ok(fx, db_open(&db, NULL, &(struct db_options){.mode = DB_MEMORY}, &fx->e));
+    ok(fx, db_exec(db,
+                   "CREATE TABLE _leat_numbers (name PRIMARY KEY, value);"
+                   "INSERT INTO _leat_numbers VALUES ('late:changed', 1), ('late:state', 2),"
+                   " ('watermark:changed', 4), ('reordered', 8)",
+                   &fx->e));
+    db_set_policy(db, NULL);
+    (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_ATTACHED, 1);
+    ok(fx, db_exec(db,
+                   "ATTACH ':memory:' AS old; CREATE TABLE old._leat_numbers (name PRIMARY KEY, value);"
+                   "INSERT INTO old._leat_numbers VALUES ('late:changed', 16), ('ttl:state', 32),"
+                   " ('lost:state', 64), ('skipped', 128), ('key-kinds-1-0:state', 256)",
+                   &fx->e));
+    (void)hashmap_put(&unchanged, BYTES_LIT("state"), fx);
+    ok(fx, numbers_migrate(db, &unchanged, &fx->e));
+    ok(fx, db_query_int(db, "SELECT sum(value) FROM main._leat_numbers", &sum, &fx->e));
+    assert_int_equal(sum, 1 + 8 + 32 + 128 + 256);
+    hashmap_deinit(&unchanged);
+    db_close(db);
+}
+
+static void number_rows_are_consistent(void **state)
+{
+    (void)state;
+    for (const struct number_row *x = number_rows; x < number_rows + NUMBER_KINDS; x++) {
+        size_t prefix = strcspn(x->name, "%");
+
+        assert_true((x->owner == OWNED_BY_JOB) == (x->name[prefix] == 0));
+        assert_true(x->migration != TRANSFER_ADD);
+        assert_true(x->deleted != DELETED_ON_REMOVAL || x->owner == OWNED_BY_HISTORY);
+        assert_true(x->deleted != DELETED_ON_RESTORE || x->owner == OWNED_BY_JOB);
+        // An event deletes by prefix.
+        for (int k = 0; k < NUMBER_KINDS && x->name[prefix] != 0; k++)
+            if (strncmp(number_rows[k].name, x->name, prefix) == 0)
+                assert_int_equal(number_rows[k].deleted, x->deleted);
+    }
 }
 
 static int step_with_rows(struct fixture *fx, int64_t next)
@@ -665,6 +750,9 @@ const struct CMUnitTest jobfile_tests[] = {
     T(commits_are_kept_for_a_day),
     T(late_sample_is_a_ring),
     T(numbers_are_kept),
+    T(undeclared_numbers_abort),
+    T(numbers_migrate_by_their_owner),
+    T(number_rows_are_consistent),
     T(failing_disk_leaves_whole_steps),
     T(full_disk_leaves_nothing),
     T(crash_leaves_whole_steps),

@@ -27,13 +27,13 @@ int missed_ticks_note(const struct lineage *l, struct store *own, struct db *pri
 
         if (n->kind != NODE_EVERY || !feeds_state(l, i))
             continue;
-        const char *name = arena_printf(l->arena, TICK_NUMBER, n->id);
+        struct number_key key = NUMBER(LAST_TICK, n->id);
 
-        rc = r.state.number_get(&r.state, name, &due, e);
+        rc = r.state.number_get(&r.state, key, &due, e);
         if (rc >= 0)
-            rc = own->ops->number_get(own, name, &last, e);
+            rc = own->ops->number_get(own, key, &last, e);
         if (rc == 1 && due - n->every.interval_ms > last)
-            return own->ops->number_put(own, MISSED_TICKS_NUMBER, n->line, e);
+            return own->ops->number_put(own, NUMBER(MISSED_TICKS), n->line, e);
     }
     return rc < 0 ? rc : 0;
 }

@@ -10,10 +10,7 @@
 
 struct db;
 
-// The number with the line of an `every` whose missed ticks feed state. It ends with shadow mode.
-#define MISSED_TICKS_NUMBER COMPARED "missed-ticks"
-
-// Stores that number if `own` lags `primary` by more than a tick. Needs an open transaction.
+// Stores NUMBER_MISSED_TICKS if `own` lags `primary` by more than a tick. Needs an open transaction.
 int missed_ticks_note(const struct lineage *l, struct store *own, struct db *primary,
                       struct err *e) LEAT_CHECKED;
 

@@ -23,7 +23,6 @@ enum {
     READ_RECORDS_MAX = 500000, // the most records read from the topics per transaction
     FETCH_BYTES = 256 * 1024,
     EXAMPLES_OF_A_KIND = 3,
-    NAME_BYTES = 320,
 };
 
 // Indexes of the counters that are stored for the whole comparison, and for each partition.
@@ -189,29 +188,21 @@ struct owner {
 
 static const struct owner of_totals = {"", 0, TOTALS};
 
-static const char *name_of(struct owner o, int i, char *out)
-{
-    snprintf(out, NAME_BYTES, COMPARED "%s:%d:%d", o.topic, o.partition, i);
-    return out;
-}
-
 static int load(struct store *s, struct owner o, int64_t *values, struct err *e)
 {
-    char name[NAME_BYTES];
     int rc = 1;
 
     for (int i = 0; i < o.n && rc == 1; i++)
-        rc = s->ops->number_get(s, name_of(o, i, name), &values[i], e);
+        rc = s->ops->number_get(s, NUMBER(COMPARED, NULL, o.partition, i, o.topic), &values[i], e);
     return rc;
 }
 
 static int save(struct store *s, struct owner o, const int64_t *values, struct err *e)
 {
-    char name[NAME_BYTES];
     int rc = 0;
 
     for (int i = 0; i < o.n && rc == 0; i++)
-        rc = s->ops->number_put(s, name_of(o, i, name), values[i], e);
+        rc = s->ops->number_put(s, NUMBER(COMPARED, NULL, o.partition, i, o.topic), values[i], e);
     return rc;
 }
 

@@ -590,7 +590,7 @@ void output_handover_find_stale(const struct output_handover *h, const char *new
 static int replace_queue(struct differ *d, struct store *s, struct err *e)
 {
     int64_t queued = 0;
-    int rc = s->ops->number_get(s, CORRECTIONS, &queued, e);
+    int rc = s->ops->number_get(s, NUMBER(CORRECTIONS), &queued, e);
 
     if (rc < 0 || (rc == 0 && !d->change.any))
         return rc;
@@ -666,7 +666,7 @@ static int drop_stale_queue(struct differ *d, struct store *s, struct err *e)
     if (rc == 0)
         rc = corrections_drop_if_stale(s, last_commit, e);
     if (rc == 0)
-        rc = s->ops->number_get(s, CORRECTIONS_DROPPED, &d->dropped, e);
+        rc = s->ops->number_get(s, NUMBER(CORRECTIONS_DROPPED), &d->dropped, e);
     return rc < 0 ? rc : 0;
 }
 

@@ -10,10 +10,6 @@
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/effects/effects.h"
 
-#define ANY_USER COMPARED "parked-user" // set once a parked record has used a key
-#define LAST_USER COMPARED "user:"      // by the hash of a key: a record's id, or 0
-#define NEXT_USER COMPARED "next:"      // by a record's id: an id or 0, then NODE_BITS of the node
-
 enum { NODE_BITS = 16 };
 
 // Which records share the state of a node.
@@ -114,45 +110,42 @@ static void on_key(struct key_listener *l, const struct plan_node *n, const stru
     ARRAY_PUSH(t->visits, t->n_visits, t->cap_visits, v);
 }
 
-static const char *number_name(struct overtaken *t, const char *prefix, uint64_t id)
-{
-    buf_clear(&t->name);
-    buf_printf(&t->name, "%s%llx", prefix, (unsigned long long)id);
-    return buf_cstr(&t->name);
-}
-
 // Of the next users of a record's keys, one that the old version has processed is kept.
 static int store_next(struct overtaken *t, int64_t record, const struct key_visit *v, struct err *e)
 {
-    const char *name = number_name(t, NEXT_USER, (uint64_t)record);
+    struct number_key key = NUMBER(NEXT_KEY_USER, .a = record);
     int64_t next = 0;
-    int rc = t->store->ops->number_get(t->store, name, &next, e);
+    int rc = t->store->ops->number_get(t->store, key, &next, e);
 
     if (rc < 0 || (rc == 1 && next >> NODE_BITS == 0))
         return rc < 0 ? rc : 0;
-    return t->store->ops->number_put(t->store, name, v->record << NODE_BITS | v->node, e);
+    return t->store->ops->number_put(t->store, key, v->record << NODE_BITS | v->node, e);
 }
 
 static int store_visit(struct overtaken *t, const struct key_visit *v, struct err *e)
 {
     struct store *s = t->store;
     int64_t last = 0;
-    int rc = s->ops->number_get(s, number_name(t, LAST_USER, v->key), &last, e);
+    int rc = s->ops->number_get(s, NUMBER(LAST_KEY_USER, .a = (int64_t)v->key), &last, e);
 
     if (rc < 0 || last == v->record)
         return rc < 0 ? rc : 0;
     rc = last != 0 ? store_next(t, last, v, e) : 0;
-    return rc != 0 ? rc : s->ops->number_put(s, number_name(t, LAST_USER, v->key), v->record, e);
+    return rc != 0
+               ? rc
+               : s->ops->number_put(s, NUMBER(LAST_KEY_USER, .a = (int64_t)v->key), v->record, e);
 }
 
 int overtaken_store(struct overtaken *t, struct err *e)
 {
     int64_t has_users = 0;
-    int rc = t->n_visits > 0 ? t->store->ops->number_get(t->store, ANY_USER, &has_users, e) : 0;
+    int rc = t->n_visits > 0
+                 ? t->store->ops->number_get(t->store, NUMBER(HAS_KEY_USERS), &has_users, e)
+                 : 0;
 
     for (size_t i = 0; i < t->n_visits && rc >= 0; i++) {
         if (has_users == 0 && t->visits[i].record != 0)
-            rc = t->store->ops->number_put(t->store, ANY_USER, has_users = 1, e);
+            rc = t->store->ops->number_put(t->store, NUMBER(HAS_KEY_USERS), has_users = 1, e);
         if (has_users != 0 && rc >= 0)
             rc = store_visit(t, &t->visits[i], e);
     }
@@ -196,8 +189,7 @@ static int find_overtaker(struct finding *f, int64_t record, int *node, struct e
 
     for (size_t n = 0; n < f->parked.n; n++) { // records with several keys may form a cycle
         int64_t next;
-        int rc = t->store->ops->number_get(t->store, number_name(t, NEXT_USER, (uint64_t)record),
-                                           &next, e);
+        int rc = t->store->ops->number_get(t->store, NUMBER(NEXT_KEY_USER, .a = record), &next, e);
 
         if (rc != 1)
             return rc;

@@ -139,7 +139,6 @@ static int match_row(void *arg, const struct parked_row *r)
 {
     struct matching *x = arg;
     bool has_others = false;
-    char name[48];
 
     // The switchover replaces those with the old version's.
     if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
@@ -155,10 +154,9 @@ static int match_row(void *arg, const struct parked_row *r)
         primary_name_format(buf_bytes(&x->of->name), x->report->partly_run,
                             sizeof x->report->partly_run);
     x->report->accepted_parked += parked_is_kept(r) && bytes_is_null(r->message);
-    snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
     if (fail_switch("follow_no_debts"))
         return 0;
-    return x->store->ops->number_put(x->store, name,
+    return x->store->ops->number_put(x->store, NUMBER(PUBLISHED, .a = r->id),
                                      p != NULL ? p->already_published : PUBLISHED_OUTPUTS, x->err);
 }
 

@@ -9,7 +9,7 @@
 //   inside the job              not at that entry     an objection, if it leads to an output
 //   not                         at any entry          an objection
 //
-// A row of the new version is marked with what has been published for it (PUBLISHED_PREFIX).
+// A row of the new version is marked with what has been published for it (NUMBER_PUBLISHED).
 #ifndef LEAT_JOBS_REBUILD_PARKED_MATCH_H
 #define LEAT_JOBS_REBUILD_PARKED_MATCH_H
 

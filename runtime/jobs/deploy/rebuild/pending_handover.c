@@ -17,8 +17,6 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/outbox_settings.h"
 
-#define LAST_FIRING_NUMBER COMPARED "firing"
-
 enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that start a match
 
 // An operator that can have pending items, and leads to an output in either version.
@@ -219,20 +217,13 @@ static void add_subjects(struct pending_handover *h)
             add_new_buffer(h, i);
 }
 
-static const char *muted_count_name(struct pending_handover *h, const char *id)
-{
-    buf_clear(&h->scratch);
-    buf_printf(&h->scratch, MUTED_COUNT_NUMBER "%s", id);
-    return buf_cstr(&h->scratch);
-}
-
 // Returns 1 if the operator has muted items in that database, and otherwise 0.
-static int has_muted(struct pending_handover *h, const char *id, struct db *db, struct err *e)
+static int has_muted(const char *id, struct db *db, struct err *e)
 {
     struct stored_state_reader r = stored_state_reader_of(db);
     int64_t count;
 
-    return r.state.number_get(&r.state, muted_count_name(h, id), &count, e);
+    return r.state.number_get(&r.state, NUMBER(SUPPRESSED_COUNT, id), &count, e);
 }
 
 int pending_handover_open(struct pending_handover *h, const struct pending_handover_config *c,
@@ -248,9 +239,9 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++) {
         if (s->node < 0)
             continue;
-        rc = s->has_changed ? 1 : has_muted(h, s->old_id, c->old_db, e);
+        rc = s->has_changed ? 1 : has_muted(s->old_id, c->old_db, e);
         if (rc == 0) // a rollback must not lose what this version has muted
-            rc = has_muted(h, s->id, pending_table_db(h->table), e);
+            rc = has_muted(s->id, pending_table_db(h->table), e);
         if (rc == 0)
             rc = pending_table_has(h->table, s->id, e);
         if (rc == 1)
@@ -265,7 +256,7 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log, s
 {
     struct store *s = h->config.store;
     int64_t last = 0;
-    int rc = log->n > 0 ? s->ops->number_get(s, LAST_FIRING_NUMBER, &last, e) : 0;
+    int rc = log->n > 0 ? s->ops->number_get(s, NUMBER(LAST_FIRING), &last, e) : 0;
 
     for (struct pending_event *x = log->events; x < log->events + log->n && rc >= 0; x++) {
         const char *op = h->config.plan->nodes[x->node].id;
@@ -282,7 +273,7 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log, s
                                       is_debt ? x->cause : BYTES_NULL, e);
         }
     }
-    return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, LAST_FIRING_NUMBER, last, e);
+    return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, NUMBER(LAST_FIRING), last, e);
 }
 
 // --- a match ---
@@ -329,7 +320,8 @@ static int put_old(void *arg, const struct pending_item *x)
         rc = horizons_old_mutes(&l->subject->horizons, &l->reader.state, x, &l->h->scratch, l->err);
     if (rc == 0 && x->kind != PENDING_WINDOW && l->subject->had_muted)
         rc = l->reader.state.number_get(
-            &l->reader.state, pending_muted_name(old_op, x, &l->h->scratch), &unused, l->err);
+            &l->reader.state, pending_number(NUMBER_SUPPRESSED_ITEM, old_op, x, &l->h->scratch),
+            &unused, l->err);
     if (rc == 0 && x->kind == PENDING_UNMATCHED && has_expired(l, x))
         return 0;
     l->h->n_old++;
@@ -396,7 +388,7 @@ static int list_both(struct listing *l)
     if (rc == 0)
         rc = horizons_read(z, old, own, *l->h->config.old_now, l->err);
     if (rc == 0)
-        rc = has_muted(l->h, l->subject->old_id, old, l->err);
+        rc = has_muted(l->subject->old_id, old, l->err);
     l->subject->had_muted = rc == 1;
     if (rc >= 0)
         rc = list(l, old, &z->was.stored, (struct pending_visitor){put_old, l, put_matched, NULL});
@@ -566,9 +558,9 @@ static int apply_fate(const struct settling *x, struct subject *s, const struct 
         return 0;
     s->n_muted++;
     s->gains_muted = s->gains_muted || (r->in_old != ITEM_MUTED && s->has_changed);
-    return h->config.store->ops->number_put(h->config.store,
-                                            pending_muted_name(s->id, &r->item, &h->scratch),
-                                            r->item.kind >= PENDING_RECORD ? r->in_new : 1, x->err);
+    return h->config.store->ops->number_put(
+        h->config.store, pending_number(NUMBER_SUPPRESSED_ITEM, s->id, &r->item, &h->scratch),
+        r->item.kind >= PENDING_RECORD ? r->in_new : 1, x->err);
 }
 
 static int settle_row(void *arg, const struct pending_row *r)
@@ -615,7 +607,7 @@ static int store_horizons(struct pending_handover *h, struct err *e)
             // What a spent record has yet to set after the inherited horizon is still owed.
             bool advances = has_muted && (s->has_changed || !s->horizons.is.follows_parked);
 
-            rc = horizons_store(&s->horizons, h->config.store, advances, &h->scratch, e);
+            rc = horizons_store(&s->horizons, h->config.store, advances, e);
             s->n_muted += rc > 0 ? rc : 0;
         }
     return rc < 0 ? rc : 0;
@@ -693,7 +685,7 @@ static int settle(struct pending_handover *h, struct pending_report *out, struct
         rc = store_horizons(h, e);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
         if (s->n_muted > 0)
-            rc = store->ops->number_put(store, muted_count_name(h, s->id), s->n_muted, e);
+            rc = store->ops->number_put(store, NUMBER(SUPPRESSED_COUNT, s->id), s->n_muted, e);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
         if (s->has_settled && s->node >= 0 && out->unowned_line == 0)
             out->unowned_line = find_unowned_events(h, s);

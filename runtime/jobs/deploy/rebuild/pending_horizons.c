@@ -176,7 +176,6 @@ int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t ol
                   struct err *e)
 {
     struct stored_state_reader r = stored_state_reader_of(old);
-    struct buf name = BUF_EMPTY;
     int rc = read_side(&z->was, old, e);
 
     if (rc == 0)
@@ -189,11 +188,10 @@ int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t ol
         int64_t *until = &z->old_muted_until[lane];
 
         *until = INT64_MIN;
-        rc = r.state.number_get(&r.state, pending_horizon_name(z->was.stored.id, lane, &name),
-                                until, e);
+        rc = r.state.number_get(&r.state, NUMBER(SUPPRESSED_UNTIL, z->was.stored.id, lane), until,
+                                e);
         z->was.horizon[lane] = max_i64(z->was.horizon[lane], *until);
     }
-    buf_deinit(&name);
     return rc < 0 ? rc : 0;
 }
 
@@ -204,7 +202,8 @@ int horizons_old_mutes(const struct horizons *z, struct stored_state *old,
 
     if (x->at > z->old_muted_until[pending_lane(x)])
         return 0;
-    int rc = old->number_get(old, pending_exception_name(z->was.stored.id, x, scratch), &unused, e);
+    int rc = old->number_get(
+        old, pending_number(NUMBER_SUPPRESSED_EXCEPT, z->was.stored.id, x, scratch), &unused, e);
 
     return rc < 0 ? rc : !rc;
 }
@@ -286,11 +285,11 @@ bool horizons_mute_exactly(const struct lineage *l, int node, struct arena *a)
 int horizons_store_exception(const struct horizons *z, struct store *s,
                              const struct pending_item *x, struct buf *scratch, struct err *e)
 {
-    return s->ops->number_put(s, pending_exception_name(z->is.stored.id, x, scratch), 1, e);
+    return s->ops->number_put(
+        s, pending_number(NUMBER_SUPPRESSED_EXCEPT, z->is.stored.id, x, scratch), 1, e);
 }
 
-int horizons_store(const struct horizons *z, struct store *s, bool has_muted, struct buf *scratch,
-                   struct err *e)
+int horizons_store(const struct horizons *z, struct store *s, bool has_muted, struct err *e)
 {
     int n = 0, rc = 0;
 
@@ -302,7 +301,7 @@ int horizons_store(const struct horizons *z, struct store *s, bool has_muted, st
         bool is_needed = takes_old || kept != INT64_MIN;
 
         if (is_needed)
-            rc = s->ops->number_put(s, pending_horizon_name(z->is.stored.id, lane, scratch),
+            rc = s->ops->number_put(s, NUMBER(SUPPRESSED_UNTIL, z->is.stored.id, lane),
                                     takes_old ? z->was.horizon[lane] : kept, e);
         n += is_needed && mutes_by_horizon(z);
     }

@@ -87,7 +87,7 @@ int horizons_store_exception(const struct horizons *z, struct store *s,
                              struct err *e) LEAT_CHECKED;
 // Stores the horizons that are kept for parked records, and with `has_muted` all old horizons that
 // may be needed. Returns how many of them mute items by themselves.
-int horizons_store(const struct horizons *z, struct store *s, bool has_muted, struct buf *scratch,
+int horizons_store(const struct horizons *z, struct store *s, bool has_muted,
                    struct err *e) LEAT_CHECKED;
 
 #endif

@@ -30,8 +30,6 @@
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-#define KEEPS_PARKED_NUMBER COMPARED "keeps-parked" // an earlier release's build lacks it
-
 enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of commands are copied
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
 enum { FROM_START = 1, FROM_THE_MIDDLE }; // where in the inputs the new version started
@@ -241,7 +239,7 @@ static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct er
     for (size_t i = 0; i < o->n && rc == 0; i++)
         rc = suppress_row(u, o, i, e);
     if (rc == 0 && o->n > 0)
-        rc = u->store->ops->number_put(u->store, JOBFILE_MUTED, 1, e);
+        rc = u->store->ops->number_put(u->store, NUMBER(HAS_SUPPRESSED), 1, e);
     if (rc == 0)
         rc = comparison_match(u->comparison, false, e);
     (void)failpoint("rebuild_muted");
@@ -336,7 +334,7 @@ static int note_other_outputs(struct shadow_host *u, struct err *e)
 
     for (int k = 0; k < PENDING_KINDS; k++)
         has_others = has_others || r->pending.counts[k][FATE_MUTED] > 0;
-    return u->store->ops->number_put(u->store, OTHER_OUTPUTS_NUMBER, has_others, e);
+    return u->store->ops->number_put(u->store, NUMBER(OTHER_OUTPUTS), has_others, e);
 }
 
 static int build_report(struct shadow_host *u, struct err *e)
@@ -344,7 +342,7 @@ static int build_report(struct shadow_host *u, struct err *e)
     buf_deinit(&u->draft.compared.examples);
     u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
     int64_t unused;
-    int rc = u->store->ops->number_get(u->store, KEEPS_PARKED_NUMBER, &unused, e);
+    int rc = u->store->ops->number_get(u->store, NUMBER(KEEPS_PARKED), &unused, e);
 
     u->draft.is_outdated = rc == 0 && u->shadow.primary.n_parked > 0;
     if (rc >= 0)
@@ -352,11 +350,11 @@ static int build_report(struct shadow_host *u, struct err *e)
     if (rc >= 0) // this match reads the marks of that one
         rc = match_pending(u, &u->draft.pending, e);
     if (rc >= 0)
-        rc = u->store->ops->number_put(u->store, OWED_NUMBER, u->draft.owed, e);
+        rc = u->store->ops->number_put(u->store, NUMBER(UNPUBLISHED), u->draft.owed, e);
     if (rc >= 0)
         rc = version_checks_run(&u->changes, u->comparison, primary_file_db(u->file), &u->draft, e);
     if (rc >= 0)
-        rc = u->store->ops->number_get(u->store, MISSED_TICKS_NUMBER, &u->draft.missed_ticks_line,
+        rc = u->store->ops->number_get(u->store, NUMBER(MISSED_TICKS), &u->draft.missed_ticks_line,
                                        e);
     if (rc >= 0)
         rc = comparison_result(u->comparison, u->catalog, &u->draft.compared, e);
@@ -537,7 +535,7 @@ static int mark_following(struct shadow_host *u, struct err *e)
 {
     struct jobfile_origin origin;
     int64_t from = 0;
-    int rc = u->store->ops->number_get(u->store, SHADOW_NUMBER, &from, e);
+    int rc = u->store->ops->number_get(u->store, NUMBER(SHADOW), &from, e);
 
     if (rc == 0)
         rc = jobfile_origin_get(u->store, &origin, e);
@@ -545,10 +543,10 @@ static int mark_following(struct shadow_host *u, struct err *e)
         rc = command_results_copy_parked(u->store, NULL, e);
     if (rc == 0) {
         from = origin.used ? FROM_THE_MIDDLE : FROM_START;
-        rc = u->store->ops->number_put(u->store, SHADOW_NUMBER, from, e);
+        rc = u->store->ops->number_put(u->store, NUMBER(SHADOW), from, e);
     }
     if (rc == 0)
-        rc = u->store->ops->number_put(u->store, KEEPS_PARKED_NUMBER, 1, e);
+        rc = u->store->ops->number_put(u->store, NUMBER(KEEPS_PARKED), 1, e);
     return rc < 0 ? rc : (int)from;
 }
 
@@ -582,7 +580,7 @@ static int find_changes(struct shadow_host *u, struct err *e)
     int rc = table_diff_changes(u->plan, u->primary_path, &u->arena, &u->changes, e);
 
     if (rc == 0)
-        rc = old.state.number_get(&old.state, OTHER_OUTPUTS_NUMBER, &has_others, e);
+        rc = old.state.number_get(&old.state, NUMBER(OTHER_OUTPUTS), &has_others, e);
     if (rc < 0)
         return rc;
     u->corrects = plan_corrects_outputs(u->plan, c->lineage.was.edition);

@@ -6,12 +6,9 @@
 #include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-#define GAP_NUMBER "sink-gap:%s" // an enum output_gap
-
 int sink_gaps_store(struct store *s, const struct plan *p, const struct keyed_change *c,
                     bool has_failed, struct err *e)
 {
-    struct arena a = {0};
     int rc = 0;
 
     for (int i = 0; i < p->n_nodes && c->gaps != NULL && rc >= 0; i++) {
@@ -20,27 +17,25 @@ int sink_gaps_store(struct store *s, const struct plan *p, const struct keyed_ch
 
         if (sink == NULL)
             continue;
-        const char *name = arena_printf(&a, GAP_NUMBER, sink->name);
-        rc = s->ops->number_get(s, name, &stored, e);
+        struct number_key key = NUMBER(SINK_GAP, sink->name);
+        rc = s->ops->number_get(s, key, &stored, e);
         if (rc >= 0 && gap > stored)
-            rc = s->ops->number_put(s, name, gap, e);
+            rc = s->ops->number_put(s, key, gap, e);
     }
-    arena_deinit(&a);
     return rc < 0 ? rc : 0;
 }
 
 // Returns an enum output_gap, or an error. An operator that began to track its rows late may have
 // missed retractions.
-static int read_gap(struct store *s, const struct plan *p, const char *sink, struct arena *a,
-                    struct err *e)
+static int read_gap(struct store *s, const struct plan *p, const char *sink, struct err *e)
 {
     int64_t gap = GAP_NONE, late = 0;
-    int rc = s->ops->number_get(s, arena_printf(a, GAP_NUMBER, sink), &gap, e);
+    int rc = s->ops->number_get(s, NUMBER(SINK_GAP, sink), &gap, e);
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (rc >= 0 && late == 0 && plan_node_sink(n) != NULL &&
             strcmp(plan_node_sink(n)->name, sink) == 0 && plan_sink_rows_can_leave(n))
-            rc = s->ops->number_get(s, arena_printf(a, ROWS_NUMBER "%s", n->id), &late, e);
+            rc = s->ops->number_get(s, NUMBER(RETRACTS_LATE, n->id), &late, e);
     if (rc < 0)
         return rc;
     return late > 0 ? GAP_STALE_ROWS : (int)gap;
@@ -57,7 +52,7 @@ int sink_gaps_explain(struct store *s, const struct plan *before, const struct p
         struct backfill_plan b;
 
         if (!keyed_change_continues(c, after, false, sink) ||
-            (gap = read_gap(s, before, sink, &a, e)) <= GAP_NONE)
+            (gap = read_gap(s, before, sink, e)) <= GAP_NONE)
             continue;
         struct buf *out = gap == GAP_STALE_ROWS ? &c->stale : missing;
         buf_printf(out, "%ssink %s %s", out->n > 0 ? "; " : "", sink,

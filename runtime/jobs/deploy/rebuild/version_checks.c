@@ -78,7 +78,7 @@ static bool lacks_deadlines(const struct version_changes *c, struct db *primary)
     int64_t state;
 
     return plan_has_deadlines(c->lineage.plan) &&
-           old.state.number_get(&old.state, LOST_STATE_NUMBER, &state, &(struct err){0}) == 1;
+           old.state.number_get(&old.state, NUMBER(LOST_STATE), &state, &(struct err){0}) == 1;
 }
 
 int version_checks_run(const struct version_changes *c, struct comparison *outputs,
