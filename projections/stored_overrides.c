@@ -332,6 +332,9 @@ static int put_aligned(struct jobfile *jf, const struct outbox_alignment *to, st
     return rc;
 }
 
+#define PUT_REPEATS NUMBER_PUT_SQL(REPEATS_LEFT, "NULL")
+#define STORED_REPEATS "coalesce(" NUMBER_SQL("main", REPEATS_LEFT, "NULL") ", 0)"
+
 static int align(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
 {
     int rc =
@@ -347,11 +350,9 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
     for (size_t i = 0; i < to->n_repeats && rc == 0; i++)
         rc = run_on_repeat(jf, JF_REPEAT_ADD, to->repeats[i], ++n, e);
     if (rc == 0)
-        rc = db_query_run(
-            jf->db,
-            NUMBER_PUT_SQL(REPEATS_LEFT, "NULL") "min(count(*), ?1 + coalesce(" NUMBER_SQL(
-                "main", REPEATS_LEFT, "NULL") ", 0)) FROM _leat_repeats",
-            DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
+        rc = db_query_run(jf->db,
+                          PUT_REPEATS "min(count(*), ?1 + " STORED_REPEATS ") FROM _leat_repeats",
+                          DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
     return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
 

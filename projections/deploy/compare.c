@@ -167,7 +167,7 @@ int file_is_unused(struct db *db, bool *unused, struct err *e)
 
     if (rc == 0 && used == 0)
         rc = numbers_max(db, NUMBER_LAST_TICK, &used, e);
-    *unused = rc == 0 && used == 0;
+    *unused = rc == 0 && used == 0; // numbers_max returns 1 for any tick
     return rc < 0 ? rc : 0;
 }
 

@@ -17,6 +17,10 @@
 
 enum { COPY_PAGES = 1024 };
 
+#define OWN_UNREAD NUMBER_SQL("main", UNREAD, "o.topic, o.partition")
+#define PUT_UNREAD NUMBER_PUT_SQL(UNREAD, "o.topic, o.partition")
+#define PUT_SUPPRESSED NUMBER_PUT_SQL(HAS_SUPPRESSED, "NULL")
+#define OLD_HANDOVER_ID VIEW_HANDOVER_ID("old")
 #define PARKED_STATE                                                                               \
     "state, class, message, place, tries, next_at, parked_at, edited, reason, waits_for"
 
@@ -129,8 +133,6 @@ static bool copy_table(struct pair *p, const char *table)
     return true;
 }
 
-#define OWN_UNREAD NUMBER_SQL("main", UNREAD, "o.topic, o.partition")
-
 static void copy_offsets(struct pair *p, const char *topic, bool with_time)
 {
     static const char same[] = "FROM old._leat_offsets o WHERE o.topic = n.topic"
@@ -138,7 +140,7 @@ static void copy_offsets(struct pair *p, const char *topic, bool with_time)
 
     // The backfill may have passed offsets without records beyond the old version's position.
     pair_run(p,
-             NUMBER_PUT_SQL(UNREAD, "o.topic, o.partition") OWN_UNREAD
+             PUT_UNREAD OWN_UNREAD
              " - (n.next - o.next) AS v"
              " FROM old._leat_offsets o JOIN main._leat_offsets n USING (topic, partition)"
              " WHERE v NOT NULL AND n.next > o.next AND o.topic = %Q",
@@ -215,8 +217,8 @@ static void migrate_views(struct pair *p, const struct lineage *l)
         pair_run(p, "DELETE FROM main._leat_view_changes WHERE view = %Q", name);
         pair_run(p,
                  "INSERT INTO main._leat_view_changes SELECT NULL, view, time, key, old, new"
-                 " FROM old._leat_view_changes WHERE view = %Q AND id > " VIEW_HANDOVER_ID(
-                     "old") " ORDER BY id",
+                 " FROM old._leat_view_changes WHERE view = %Q AND id > " OLD_HANDOVER_ID
+                 " ORDER BY id",
                  name);
     }
 }
@@ -226,8 +228,7 @@ static void copy_metadata(struct pair *p, const struct lineage *l)
     pair_run(p, "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
                 " WHERE name IN ('cluster', 'prefix') OR name GLOB 'erasure_findings*'");
     pair_run(p, "INSERT INTO main._leat_meta VALUES (%Q, %d)", PAIR_MIGRATED, l->was.version);
-    pair_run(p, NUMBER_PUT_SQL(HAS_SUPPRESSED,
-                               "NULL") "1 FROM old._leat_relay WHERE next_seq > 0 LIMIT 1");
+    pair_run(p, PUT_SUPPRESSED "1 FROM old._leat_relay WHERE next_seq > 0 LIMIT 1");
 }
 
 // Checkpoints the WAL. Closing the database would do that too, but would not report a failure.

@@ -26,6 +26,7 @@
 #define IS_LATER(kind) "min(o.next, " OR_ZERO("main", kind) ") > " READ_FROM(kind)
 #define OLD_UNREAD STORED("old", UNREAD)
 #define NEW_UNREAD OR_ZERO("main", UNREAD)
+#define PUT_COMPACTED NUMBER_PUT_SQL(COMPACTED_EXPECTED, "o.topic, o.partition")
 #define NEW_BEGAN OR_ZERO("main", BEGAN)
 // SQL that tests whether the new version has found fewer records than the old one has read. It is
 // NULL if the old one has no count (runtime/engine/input/input_skipped_count.c). The new version
@@ -329,12 +330,9 @@ void missing_state_mark(struct pair *p, const struct lineage *l)
     warn_of_uncompared_gaps(p, l->plan);
     // The next version is compared with what the migrated parts have read. A loss of this version's
     // changed parts is therefore stored as compaction.
-    pair_run(p,
-             NUMBER_PUT_SQL(COMPACTED_EXPECTED,
-                            "o.topic, o.partition") "o.next"
-                                                    " FROM old._leat_offsets o JOIN "
-                                                    "main._leat_offsets n USING (topic, partition)"
-                                                    " WHERE " HAS_FOUND_FEWER);
+    pair_run(p, PUT_COMPACTED
+             "o.next FROM old._leat_offsets o"
+             " JOIN main._leat_offsets n USING (topic, partition) WHERE " HAS_FOUND_FEWER);
     if (p->err.code == 0)
         p->err.code = numbers_copy_old(p->db, NUMBER_UNREAD, &p->err);
 }

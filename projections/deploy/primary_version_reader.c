@@ -233,7 +233,9 @@ static int read_rows(struct primary_file *f, const char *sql,
     return rc;
 }
 
-#define STORED_WATERMARK(kind) NUMBER_SQL("main", kind, "op")
+#define PUBLISHED_FLAGS NUMBER_SQL("main", PUBLISHED, "NULL, id")
+#define MEETING_AT NUMBER_SQL("main", MEETING, "op")
+#define DELAYED_AT NUMBER_SQL("main", DELAYED_WATERMARK, "op")
 
 // Loads the state at commit `id`. The job's clock is the time of its last non-administrative
 // commit.
@@ -245,22 +247,19 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char errors[] =
         "SELECT value ->> '$.errors.park' IS NOT 'record',"
         " value ->> '$.errors.park_all' FROM _leat_meta WHERE name = 'plan'";
-    static const char parked[] = "SELECT *, " NUMBER_SQL(
-        "main", PUBLISHED, "NULL, id") " FROM _leat_parked WHERE " JF_IS_RECORD;
+    static const char parked[] =
+        "SELECT *, " PUBLISHED_FLAGS " FROM _leat_parked WHERE " JF_IS_RECORD;
     static const char amendment[] = "SELECT coalesce(max(id), 0) FROM _leat_journal INDEXED BY"
                                     " _leat_journal_kind WHERE kind IN ('skip', 'edit', 'undo')";
     static const char disorders[] =
         "SELECT json_extract(n.value, '$.topic'), json_extract(n.value, '$.disorder_ms') AS ms"
         " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
     static const char meetings[] =
-        "SELECT fingerprint || ' ' || op, max(coalesce(a, b), coalesce(b, a)) AS w FROM (SELECT "
-        "*, " STORED_WATERMARK(MEETING) " AS a, " STORED_WATERMARK(
-            DELAYED_WATERMARK) " AS b"
-                               " FROM (SELECT n.value ->> '$.fingerprint' AS fingerprint, n.value "
-                               "->> '$.id' AS op"
-                               " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = "
-                               "'plan'))"
-                               " WHERE w NOT NULL";
+        "SELECT fingerprint || ' ' || op, max(coalesce(a, b), coalesce(b, a)) AS w"
+        " FROM (SELECT *, " MEETING_AT " AS a, " DELAYED_AT " AS b"
+        " FROM (SELECT n.value ->> '$.fingerprint' AS fingerprint, n.value ->> '$.id' AS op"
+        " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan'))"
+        " WHERE w NOT NULL";
 
     clear_primary(f->primary);
     int rc = db_query_int(f->db, clock, &f->primary->now, e);

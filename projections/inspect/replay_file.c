@@ -243,6 +243,7 @@ int replay_file_export(const char *from, const char *to, struct err *e)
 }
 
 #define HAS_NUMBER(kind) NUMBER_SQL("main", kind, "NULL") " NOT NULL"
+#define HAS_OTHER_OUTPUTS HAS_NUMBER(HAS_SUPPRESSED) " OR " HAS_NUMBER(OTHER_OUTPUTS)
 
 static int read_summary(struct replay_file *f, struct err *e)
 {
@@ -263,10 +264,8 @@ static int read_summary(struct replay_file *f, struct err *e)
         {&f->purged_to, "SELECT " NUMBER_SQL("main", PURGED_TO, "NULL")},
         // A version that was rolled back to has suppressed some outputs, and corrected others.
         {&f->outputs,
-         "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings) OR " HAS_NUMBER(
-             HAS_SUPPRESSED) " OR " HAS_NUMBER(OTHER_OUTPUTS) ", -1, coalesce("
-                                                              "(SELECT value FROM _leat_meta WHERE "
-                                                              "name = 'outbox_id'), 0))"},
+         "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings) OR " HAS_OTHER_OUTPUTS ", -1,"
+         " coalesce((SELECT value FROM _leat_meta WHERE name = 'outbox_id'), 0))"},
     };
     int rc = db_prepare(f->db, logged_sql, &f->logged, e);
 

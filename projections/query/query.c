@@ -341,10 +341,12 @@ static int prepare_commit(struct reader *r, struct err *e)
     char sql[512];
 
     snprintf(sql, sizeof sql,
-             "SELECT m.value, (SELECT coalesce(max(id), 0) FROM _leat_commits), o.value, " IS_EPOCH ", " IS_EPOCH
+             "SELECT m.value, (SELECT coalesce(max(id), 0) FROM _leat_commits), o.value,"
+             " " IS_EPOCH ", " IS_EPOCH
              " FROM _leat_meta m LEFT JOIN _leat_meta o ON o.name = 'owner_epoch'"
              " WHERE m.name = 'incarnation'",
-             number_key_name(NUMBER(EPOCH_REPLICATED), NULL), number_key_name(NUMBER(EPOCH_CAUGHT_UP), NULL));
+             number_key_name(NUMBER(EPOCH_REPLICATED), NULL),
+             number_key_name(NUMBER(EPOCH_CAUGHT_UP), NULL));
     return db_prepare(r->db, sql, &r->commit, e);
 }
 

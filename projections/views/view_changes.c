@@ -301,8 +301,10 @@ static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out
     if (ch->read == NULL)
         rc = db_prepare(jf->db, "SELECT * FROM _leat_view_changes WHERE id > ?1 ORDER BY id",
                         &ch->read, e);
-    if (rc == 0 && ch->last_id == 0)
-        rc = db_query_int(jf->db, "SELECT " VIEW_HANDOVER_ID("main"), &ch->handover_id, e);
+    if (rc == 0 && ch->last_id == 0) {
+        ch->handover_id = 0;
+        rc = number_get(&jf->store, NUMBER(VIEW_HANDOVER), &ch->handover_id, e);
+    }
     if (rc < 0)
         return rc;
     db_bind_int(ch->read, 1, ch->last_id);
@@ -402,11 +404,9 @@ static int trim_handover(struct jobfile *jf, struct err *e)
 
     if (rc < 0 || last <= 0)
         return rc < 0 ? rc : 0;
-    return db_query_run(
-        jf->db,
-        NUMBER_PUT_SQL(VIEW_HANDOVER,
-                       "NULL") "coalesce(max(id), 0) FROM _leat_view_changes WHERE id <= ?1",
-        DB_ARGS(db_int(last)), e);
+    rc = db_query_number(jf->db, "SELECT max(id) FROM _leat_view_changes WHERE id <= ?1",
+                         DB_ARGS(db_int(last)), &last, e);
+    return rc < 0 ? rc : numbers_write(jf->db, NUMBER(VIEW_HANDOVER), last, e);
 }
 
 int view_changes_flush(struct jobfile *jf, struct err *e)

@@ -151,7 +151,7 @@ int job_drain(struct job *j, struct err *e)
 
 static int64_t tick_at(const struct job *j, const struct job_tick *t)
 {
-    int64_t every = j->plan->nodes[t->node].every.interval_ms;
+        int64_t every = j->plan->nodes[t->node].every.interval_ms;
 
     return t->known ? t->last + every : job_clock(j);
 }
@@ -201,12 +201,13 @@ static int ticks(struct job *j, struct err *e)
 {
     for (int i = 0; i < j->n_ticks; i++) {
         struct job_tick *t = &j->ticks[i];
+        struct number_key key = NUMBER(LAST_TICK, j->plan->nodes[t->node].id);
         int64_t every = j->plan->nodes[t->node].every.interval_ms;
         int64_t at = job_clock(j) - ((job_clock(j) % every) + every) % every;
         int rc = 0;
 
         if (!t->known)
-            rc = run_number_get(&j->run, NUMBER(LAST_TICK, j->plan->nodes[t->node].id), &t->last, e);
+            rc = run_number_get(&j->run, key, &t->last, e);
         if (rc < 0)
             return rc;
         if ((t->known || rc == 1) && at > t->last)
@@ -214,7 +215,7 @@ static int ticks(struct job *j, struct err *e)
         else
             rc = 0;
         if (rc == 0 && (!t->known || at > t->last))
-            rc = run_number_put(&j->run, NUMBER(LAST_TICK, j->plan->nodes[t->node].id), at, e);
+            rc = run_number_put(&j->run, key, at, e);
         if (rc == 0)
             rc = run_time_tick(j->time, t->node, e);
         if (rc != 0)

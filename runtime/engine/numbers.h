@@ -7,6 +7,9 @@
 #ifndef LEAT_ENGINE_NUMBERS_H
 #define LEAT_ENGINE_NUMBERS_H
 
+#include <string.h>
+
+#include "runtime/base/assert.h"
 #include "runtime/base/buf.h"
 
 enum number_kind {
@@ -25,6 +28,14 @@ struct number_key {
 };
 
 #define NUMBER(...) ((struct number_key){.kind = NUMBER_##__VA_ARGS__})
+
+// Compares two keys of kinds that have no detail.
+static inline bool number_key_eq(const struct number_key *x, const struct number_key *y)
+{
+    DEBUG_ASSERT(y->detail == NULL);
+    return x->kind == y->kind && x->a == y->a && x->b == y->b &&
+           (x->owner == NULL || strcmp(x->owner, y->owner) == 0);
+}
 
 enum number_owner {
     OWNED_BY_JOB,

@@ -550,7 +550,8 @@ static int draw_parked(struct drawing *d, struct err *e)
 static int draw_counter(struct drawing *d, struct number_key key, const char *shown, struct err *e)
 {
     struct store *s = driver_store(d->driver);
-    struct picture_line line = {.key = bytes_str(number_key_name(key, NULL)), .more = BYTES_LIT("")};
+    const char *name = number_key_name(key, NULL);
+    struct picture_line line = {.key = bytes_str(name), .more = BYTES_LIT("")};
     int64_t v = 0;
     int rc = s->ops->number_get(s, key, &v, e);
 

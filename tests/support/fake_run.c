@@ -521,26 +521,21 @@ void run_undo_call(struct run *r, void (*undo)(void *arg), void *arg)
     r->undo[r->n_undo++] = (struct fake_undo){.p = arg, .call = undo};
 }
 
-static uint64_t hash_of_number(struct number_key key)
+// Returns the number with this key, or else a free entry, which gets the key if `adds`.
+static struct fake_number *find_number(struct run *r, struct number_key k, bool adds)
 {
-    const int64_t fields[] = {key.kind, key.a, key.b};
-
-    return bytes_hash(bytes_str(key.owner != NULL ? key.owner : ""), bytes_hash(bytes_of(fields, sizeof fields), 0));
-}
-
-// Returns the number of this name, or else a free entry.
-static struct fake_number *find_number(struct run *r, uint64_t name)
-{
+    uint64_t name = bytes_hash(bytes_str(k.owner), (uint64_t)(k.a << 32 | k.b << 16 | k.kind));
     struct fake_number *x = r->numbers.all;
 
     for (; x->name != 0 && x->name != name; x++)
         ASSERT(x + 1 < r->numbers.all + ARRAY_LEN(r->numbers.all));
+    x->name = adds ? name : x->name;
     return x;
 }
 
 int run_number_get(struct run *r, struct number_key key, int64_t *v, struct err *e)
 {
-    const struct fake_number *x = find_number(r, hash_of_number(key));
+    const struct fake_number *x = find_number(r, key, false);
     int rc = fake_fault(r, e);
 
     *v = x->value;
@@ -549,9 +544,7 @@ int run_number_get(struct run *r, struct number_key key, int64_t *v, struct err 
 
 int run_number_put(struct run *r, struct number_key key, int64_t v, struct err *e)
 {
-    uint64_t hash = hash_of_number(key);
-
-    *find_number(r, hash) = (struct fake_number){hash, v};
+    find_number(r, key, true)->value = v;
     return fake_fault(r, e);
 }
 

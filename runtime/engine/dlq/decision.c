@@ -17,7 +17,8 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/engine/restore/divergence.h"
 
-static int retry(struct store *s, struct parked_row *row, const struct decision *d, int64_t now, struct err *e)
+static int retry(struct store *s, struct parked_row *row, const struct decision *d, int64_t now,
+                 struct err *e)
 {
     int rc = decision_may_retry(row, e);
 

@@ -95,13 +95,9 @@ struct run_number *run_number_of(struct run *r, struct number_key key)
 {
     struct run_number *x;
 
-    ASSERT(key.detail == NULL);
-    for (size_t i = 0; i < r->n_numbers; i++) {
-        x = r->numbers[i];
-        if (x->key.kind == key.kind && x->key.a == key.a && x->key.b == key.b &&
-            (key.owner == NULL || strcmp(x->key.owner, key.owner) == 0))
-            return x;
-    }
+    for (size_t i = 0; i < r->n_numbers; i++)
+        if (number_key_eq(&r->numbers[i]->key, &key))
+            return r->numbers[i];
     r->numbers = heap_realloc(r->numbers, (r->n_numbers + 1) * sizeof *r->numbers);
     x = heap_zalloc(sizeof *x);
     x->key = key;

@@ -501,7 +501,8 @@ static void numbers_migrate_by_their_owner(void **state)
     db_set_policy(db, NULL);
     (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_ATTACHED, 1);
     ok(fx, db_exec(db,
-                   "ATTACH ':memory:' AS old; CREATE TABLE old._leat_numbers (name PRIMARY KEY, value);"
+                   "ATTACH ':memory:' AS old;"
+                   "CREATE TABLE old._leat_numbers (name PRIMARY KEY, value);"
                    "INSERT INTO old._leat_numbers VALUES ('late:changed', 16), ('ttl:state', 32),"
                    " ('lost:state', 64), ('skipped', 128), ('key-kinds-1-0:state', 256)",
                    &fx->e));

@@ -10,7 +10,7 @@
 
 struct db;
 
-// Stores NUMBER_MISSED_TICKS if `own` lags `primary` by more than a tick. Needs an open transaction.
+// Stores NUMBER_MISSED_TICKS if `own` lags `primary` by over a tick. Needs an open transaction.
 int missed_ticks_note(const struct lineage *l, struct store *own, struct db *primary,
                       struct err *e) LEAT_CHECKED;
 
