@@ -332,6 +332,9 @@ static int put_aligned(struct jobfile *jf, const struct outbox_alignment *to, st
     return rc;
 }
 
+#define PUT_REPEATS NUMBER_PUT_SQL(REPEATS_LEFT, "NULL")
+#define STORED_REPEATS "coalesce(" NUMBER_SQL("main", REPEATS_LEFT, "NULL") ", 0)"
+
 static int align(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
 {
     int rc =
@@ -348,9 +351,7 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
         rc = run_on_repeat(jf, JF_REPEAT_ADD, to->repeats[i], ++n, e);
     if (rc == 0)
         rc = db_query_run(jf->db,
-                          "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT
-                          "', min(count(*), ?1 + coalesce((SELECT value FROM _leat_numbers"
-                          " WHERE name = '" REPEATS_LEFT "'), 0)) FROM _leat_repeats",
+                          PUT_REPEATS "min(count(*), ?1 + " STORED_REPEATS ") FROM _leat_repeats",
                           DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
     return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
