@@ -292,7 +292,8 @@ static void take_results(struct driver_deployment *x, struct deployment *found)
     x->code = found->code;
     x->effects = found->verdict.effects;
     x->questions = found->verdict.questions;
-    *found = (struct deployment){0};
+    found->code = found->verdict.effects = (struct buf){0};
+    found->verdict.questions = (struct diagnostics){0};
 }
 
 int rehearsed_switch_decide(struct driver_deployment *x, const struct plan *p,
