@@ -66,7 +66,8 @@ static struct shard_vote vote_of(struct deployed_job *job, int i)
 // Returns the number of shards that take part in the switch of the slot's build, or 0.
 static int count_voters(const struct hosted_job *j)
 {
-    if (!rebuild_is_active(j->rebuild) || fail_switch("shards_switch_alone"))
+    if (!rebuild_is_active(j->rebuild) || fail_switch("shards_switch_alone") ||
+        fail_switch("shards_do_not_vote"))
         return 0;
     const struct plan *p = rebuild_wanted(j->rebuild)->plan;
     return plan_is_sharded(p) ? p->shard.count : 0;
@@ -136,7 +137,7 @@ bool shard_votes_are_awaited(struct server *s)
 
 void shard_votes_report(struct server *s, struct buf *json)
 {
-    if (fail_switch("shards_switch_alone")) // as in release 0.3.0
+    if (fail_switch("shards_do_not_vote")) // as in release 0.3.0
         return;
     json_put_open(json, "votes", '[');
     for (struct replicated_shard *at = failover_first(s); at != NULL; at = failover_next(at)) {

@@ -68,6 +68,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/jobs/shop/purge", {"key": "k", "dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
     ("POST /v1/jobs/idle/deploy", PACKED),
+    ("GET /v1/jobs/idle/deploy", None),
     ("POST /v1/jobs/idle/retire", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),
     ("POST /v1/schemas/in-value/check", {"schema": '"double"'}),

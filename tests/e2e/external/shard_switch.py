@@ -78,13 +78,13 @@ class Processes(shard_switch.Anywhere, shard_switch.Case):
         self.expect(2)
 
     def test_a_process_that_does_not_vote_blocks_no_switch(self):
-        self.deploy("shards_switch_alone")
+        self.deploy("shards_do_not_vote")
         self.save(2)
         with self.querying(1, 2):
             self.assertEqual(self.command("switch").count("has taken over"), SHARDS)
 
     def test_nor_does_it_override_an_objection(self):
-        self.deploy("shards_switch_alone")
+        self.deploy("shards_do_not_vote")
         self.send(0)
         self.save(2)
         self.command("switch", code=4)

@@ -1,6 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the deployment of a job without `version` on one server, with and without shards."""
+"""Tests the deployment of a job without `version` on one server, with and without shards.
+
+The rule is automatic-versions.
+"""
 
 import dataclasses
 import json

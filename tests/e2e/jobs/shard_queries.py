@@ -209,7 +209,7 @@ class Changes(unittest.TestCase):
               and ask(server, "plain?shard=1").headers["Leat-Job"] == "shop@2", 20)
 
     def test_a_shard_of_another_version_is_missing(self):
-        server = self.serve({"LEAT_FAIL": "shards_switch_alone", "LEAT_SWITCH_WAIT_MS": "200"})
+        server = self.serve({"LEAT_FAIL": "shards_do_not_vote", "LEAT_SWITCH_WAIT_MS": "200"})
         self.mix_versions(server)
         refused = ask(server, "total")
         self.assertEqual((refused.status, refused.json["missing"]), (503, [1]))
@@ -221,7 +221,7 @@ class Changes(unittest.TestCase):
 
     def test_negative_controls_change_the_results(self):
         server = self.serve({"LEAT_FAIL": "query_ignores_key,merge_repeats_broadcast_rows,"
-                                          "merge_mixes_versions,shards_switch_alone"})
+                                          "merge_mixes_versions,shards_do_not_vote"})
         self.assertIn([], [ask(server, f"of?who={who}").json for who in CUSTOMERS])
         self.assertEqual(ask(server, "town_count").json, [{"n": 12}])
         self.mix_versions(server)

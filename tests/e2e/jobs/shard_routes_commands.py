@@ -32,7 +32,7 @@ ROUTES_FOR_ONE = {
     "decide_by_id": [], "list_job_inputs": None, "list_parked_rows": None,
     "act_on_job": {"do": "accept", "on": "topics"}, "trace_row": {"table": "orders"},
     "plan_job": {"code": ""}, "finish_job_restore": {"dry_run": True}, "get_job_storage": None,
-    "export_job_erasures": None,
+    "export_job_erasures": None, "get_job_deployment": None,
     "get_job_purge": None, "purge_job": {"key": "k", "dry_run": True},
 }
 # Routes that cover all shards or choose one, each with the test that shows it.

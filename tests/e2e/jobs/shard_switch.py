@@ -150,9 +150,9 @@ class Anywhere:
 
 
 class Local(Case):
-    def deploy(self, fail=""):
+    def deploy(self, fail="", **env):
         self.server = Server("--topic", f"in={SHARDS}", "--shards", f"sums={SHARDS}",
-                             env=ENV | {"LEAT_FAIL": fail}, settings="return { sql = true }")
+                             env=ENV | env | {"LEAT_FAIL": fail}, settings="return { sql = true }")
         self.server.args.append(self.server.file("sums.lua", self.code(1)))
         self.enterContext(self.server)
         self.send(1)
@@ -179,7 +179,7 @@ class Local(Case):
         self.server.request("POST", f"/v1/jobs/sums/switch?shard={shard}", {})
 
     def mix_versions(self, fail=""):
-        self.deploy(f"shards_switch_alone{fail}")
+        self.deploy(f"shards_do_not_vote{fail}")
         self.save(2)
         self.switch_shard(0)
         self.until("shard 0 has switched", lambda: self.running() == [2, 1, 1])
@@ -252,7 +252,7 @@ class OneProcess(Anywhere, Local):
 
 class Controls(Local):
     def test_shards_that_switch_alone_fail_merged_queries(self):
-        self.deploy("shards_switch_alone,merge_does_not_wait")
+        self.deploy("shards_switch_alone", LEAT_SWITCH_WAIT_MS="200")
         self.hold_one_shard()
         self.assertIn("answers from version 1", str(self.ask()))
 

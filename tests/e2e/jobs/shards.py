@@ -261,7 +261,7 @@ class Deploying(Fixture):
         self.assertEqual([j["queries"] for j in self.shards()], [["/q/sums/all"]] * 3)
 
     def test_a_rollback_after_a_partial_switch_ends_at_one_version(self):
-        server = self.serve(env={"LEAT_FAIL": "shards_switch_alone"})
+        server = self.serve(env={"LEAT_FAIL": "shards_do_not_vote"})
         self.wait_for_totals(totals(self.send(records(0, 12))))
         self.save(job(2))
         self.command("switch", "sums", "--accept")

@@ -158,8 +158,8 @@ class Service(unittest.TestCase):
             until(lambda: f"{name} has {see()}:\n{self.server.trace()}", has_all)
         if "drain" in self.jobs:
             until("the rows are deleted", lambda: not self.app.sql("select from drain"))
-        until(self.server.trace, lambda: all(s["sink"] == "held" or not s["queued"]
-                                             for s in self.server.get("/v1/outbox").json["sinks"]))
+        until(self.server.trace, lambda: (r := self.server.get("/v1/outbox")).status == 200
+              and all(s["sink"] == "held" or not s["queued"] for s in r.json["sinks"]))
 
     def expect(self, lost: Iterable[str] = (), twice: Iterable[str] = ()) -> None:
         """Checks that the service works, and which outputs lack AFTER or have it twice."""

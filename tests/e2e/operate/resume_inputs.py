@@ -354,7 +354,7 @@ class Shards(Case):
 
     def test_an_offset_does_not_move_a_shard_that_has_switched(self) -> None:
         self.server.terminate()
-        self.server.env["LEAT_FAIL"] = "shards_switch_alone"
+        self.server.env["LEAT_FAIL"] = "shards_do_not_vote"
         self.server.start()
         self.save(2)
         self.run_leat("switch", "j", code=1)

@@ -9,7 +9,15 @@ from tests.model.lifecycle.changes import Restore, Rollback, Switch
 from tests.model.lifecycle.customers import JOB
 from tests.model.lifecycle.damage import damage, lead_and_check
 from tests.model.lifecycle.deployments import Deploy, Undo
-from tests.model.lifecycle.events import Event, Kill, MachineFault, Partition, Pause, RestartAll
+from tests.model.lifecycle.events import (
+    Event,
+    FullDisk,
+    Kill,
+    MachineFault,
+    Partition,
+    Pause,
+    RestartAll,
+)
 from tests.model.lifecycle.hostings import External, ThreeNodes
 from tests.model.lifecycle.machines import Unavailable
 from tests.model.lifecycle.oracle import Violation
@@ -106,7 +114,17 @@ class PurgeJob(Event):
     def overlaps(self, life, kind: type) -> bool:
         return any(isinstance(e, kind) and e.job == self.job for e in life.active)
 
+    def was_refused(self, life) -> bool:
+        """Returns whether the purge's first check has met a full disk, so that it did not begin."""
+        if not any(isinstance(e, FullDisk) for e in life.active):
+            return False
+        words = ("purge", self.job, "--status", "--follow", "--json")
+        operator = life.operator
+        result = life.wait("advice", lambda: operator.command(operator.terminal(), *words))
+        return result.code == 1 and "MiB of free disk space" in result.out + result.err
+
     def afterwards(self, life):
+        self.has_begun = self.has_begun and not self.was_refused(life)
         # A report belongs to the version that was purged.
         is_replaced = self.when == "first" and self.overlaps(life, Switch | Deploy)
         is_replaced |= self.overlaps(life, Undo)
