@@ -15,7 +15,7 @@
 //
 // Other timers fire in the order (time, key, name), each as a record of its own: it is gone from
 // the key when it fires, and if its function fails, the firing is parked. The timers of a key that
-// a parked record holds stay in its state, where that record may still cancel them. The
+// a parked record locks stay in its state, where that record may still cancel them. The
 // state is kept as MessagePack and written when that has changed. A small state is copied for each
 // call; a large one is edited in place (operators/cache/process_state_edits.h).
 #include "operators/support/calls.h"

@@ -368,7 +368,7 @@ static int copy_parked(struct store *store, struct parked_row row, struct err *e
         row.state = PARKED_RETRY;
         row.next_at = 0;
     }
-    row.holds = BYTES_NULL;
+    row.locks = BYTES_NULL;
     row.waits_for = 0;
     int rc = park_add(store, &row, e);
     return rc == 0 && !bytes_is_null(row.edited) ? park_update(store, &row, e) : rc;

@@ -39,13 +39,13 @@ static void bind_class(struct db_stmt *s, int i, int class)
         db_bind_str(s, i, err_name(class));
 }
 
-static void bind_holds(struct db_stmt *s, int i, const struct parked_row *r)
+static void bind_locks(struct db_stmt *s, int i, const struct parked_row *r)
 {
     if (r->waits_for == 0)
         db_bind_null(s, i);
     else
         db_bind_int(s, i, r->waits_for);
-    db_bind_blob(s, i + 1, r->holds);
+    db_bind_blob(s, i + 1, r->locks);
 }
 
 static void bind_record(struct db_stmt *s, const struct parked_row *r)
@@ -90,7 +90,7 @@ int park_add(struct store *store, struct parked_row *r, struct err *e)
     db_bind_int(s, 8, r->next_at);
     db_bind_int(s, 9, r->parked_at);
     bind_record(s, r);
-    bind_holds(s, 19, r);
+    bind_locks(s, 19, r);
     db_bind_int(s, 21, r->id);
     rc = db_run(s, e);
     if (rc < 0)
@@ -121,7 +121,7 @@ int park_update(struct store *store, const struct parked_row *r, struct err *e)
     db_bind_int(s, 7, r->next_at);
     db_bind_blob(s, 8, r->edited);
     db_bind_text(s, 9, stored_reason(r));
-    bind_holds(s, 10, r);
+    bind_locks(s, 10, r);
     rc = db_run(s, e);
     if (rc == 0 && r->state == PARKED_SKIPPED)
         jf->counts.parked -= db_changes(jf->db);
@@ -185,7 +185,7 @@ struct parked_row parked_read(struct db_stmt *s)
         .edited = db_column_blob(s, 19),
         .reason = db_column_text(s, 20),
         .waits_for = db_column_int(s, 21),
-        .holds = db_column_blob(s, 22),
+        .locks = db_column_blob(s, 22),
     };
 
     if (bytes_is_null(r.reason))
@@ -232,7 +232,7 @@ int park_keys(struct store *store, int (*each)(void *arg, const struct parked_ro
                                .state = state_of(db_column_text(s, 3)),
                                .class = class_named(db_column_text(s, 4)),
                                .waits_for = db_column_int(s, 5),
-                               .holds = db_column_blob(s, 6)};
+                               .locks = db_column_blob(s, 6)};
         rc = each(arg, &r);
         if (rc != 0)
             break;
@@ -251,7 +251,7 @@ static int take_row(struct db_stmt *s, struct arena *a, struct parked_row *out, 
 {
     struct bytes *all[] = {&out->entry,  &out->key,        &out->message, &out->where,
                            &out->topic,  &out->record_key, &out->value,   &out->headers,
-                           &out->edited, &out->reason,     &out->holds};
+                           &out->edited, &out->reason,     &out->locks};
     int rc = db_next(s, e);
 
     if (rc == 1) {

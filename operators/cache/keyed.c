@@ -497,7 +497,7 @@ int keyed_next(struct keyed *k, int64_t w, struct keyed_entry **out, struct err 
     }
 }
 
-// --- keys that parked records hold ---
+// --- keys that parked records lock ---
 
 unsigned keyed_touches(const struct operator *o)
 {

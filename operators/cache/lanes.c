@@ -15,7 +15,7 @@
 //   commit    keys may be evicted, if they were not used lately. A job that began without rows and
 //             has evicted nothing never reads a row
 //   abort     everything is forgotten
-//   parked    a record of a held key leaves the heap when it is due, without coming out, and
+//   parked    a record of a locked key leaves the heap when it is due, without coming out, and
 //             lanes_resume puts it back. Meanwhile dead rows of all keys are written and kept
 //
 // A window is one millisecond. Reading by time never stops in the middle of one.

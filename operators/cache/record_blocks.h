@@ -29,7 +29,7 @@ struct record_blocks {
     int64_t stored_live;    // the value of n_live in the database
     int64_t stored_alive;   // the first window whose stored records count, as in the database
     size_t n_opened;        // the number of blocks opened since expired ones were last freed
-    bool has_parked_record; // a parked record has held one of the keys since the last write
+    bool has_parked_record; // a parked record has locked one of the keys since the last write
     char *id;               // the id of `state`
     struct buf scratch, key;
     // The kinds of each part of the keys in either tier, and of some that have expired.

@@ -49,7 +49,7 @@ static bool key_is_deferred(struct aggregate *g, int64_t start, const struct val
                            window_end(g->window, start));
 }
 
-// A parked record holds its key as the record has it, and not as a column converts it.
+// A parked record locks its key as the record has it, and not as a column converts it.
 static bool is_deferred(struct aggregate *g, int64_t start, struct bytes key, struct bytes exact)
 {
     struct value_array parts = {.n = (size_t)g->r.n_key};

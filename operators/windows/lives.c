@@ -10,7 +10,7 @@
 // watermark emits them in the order (time, key) and removes their rows at once. If a record of the
 // key is later than that time and comes first, the deletion is emitted right before its change.
 //
-// While a parked record holds a group, no row is removed that was alive when that record came.
+// While a parked record locks a group, no row is removed that was alive when that record came.
 //
 // If the record that began a group anew fails, the group must be restored. So the memory that the
 // old accumulators own is kept until the step ends.

@@ -129,7 +129,7 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
                                 .timestamp = r.timestamp,
                                 .edited = copy(l, r.edited),
                                 .entry = copy(l, r.entry),
-                                .holds = copy(l, r.holds),
+                                .holds = copy(l, r.locks),
                                 .value_hash = bytes_hash(r.value, 0),
                                 .skipped = is_skipped ? copy(l, r.reason) : BYTES_NULL,
                                 .message = is_skipped ? copy(l, r.message) : BYTES_NULL,

@@ -77,18 +77,18 @@ static int undo(struct db *db, int64_t id, int64_t now, struct err *e)
         "UPDATE _leat_parked SET state = 'final', reason = NULL, waits_for = NULL, next_at = 0,"
         " tries = max(tries, 1), message = coalesce(nullif(message, ''), 'its skip was undone'),"
         " holds = coalesce(holds, ?3) WHERE id = ?1 AND state = 'skipped'"};
-    struct buf holds = BUF_EMPTY;
+    struct buf locks = BUF_EMPTY;
     int rc = db_each(db, "SELECT * FROM _leat_parked WHERE id = ?1", DB_ARGS(db_int(id)), check_row,
                      e, e);
 
-    record_locks_encode(0, &(struct touches){&UNTRACKED_MARK, 1, 1}, &holds);
+    record_locks_encode(0, &(struct touches){&UNTRACKED_MARK, 1, 1}, &locks);
     for (size_t i = 0; i < ARRAY_LEN(statements) && rc == 0; i++) {
         rc = db_query_run(db, statements[i],
-                          DB_ARGS(db_int(id), db_int(now), db_blob(buf_bytes(&holds))), e);
+                          DB_ARGS(db_int(id), db_int(now), db_blob(buf_bytes(&locks))), e);
         if (rc == 0 && i == 1 && db_changes(db) == 0)
             rc = err_set(e, LEAT_ENOTFOUND, "no skip or edit has the id %lld", (long long)id);
     }
-    buf_deinit(&holds);
+    buf_deinit(&locks);
     return rc < 0 ? rc : db_changes(db) > 0;
 }
 

@@ -14,8 +14,8 @@
 //
 // A user undoes an action by its record's id. If the record was never parked in this database, the
 // id is 10^12 plus that of the inherited row.
-#ifndef LEAT_PROJECTIONS_INHERITED_ACTIONS_H
-#define LEAT_PROJECTIONS_INHERITED_ACTIONS_H
+#ifndef LEAT_PROJECTIONS_DLQ_INHERITED_ACTIONS_H
+#define LEAT_PROJECTIONS_DLQ_INHERITED_ACTIONS_H
 
 #include "runtime/engine/store.h"
 

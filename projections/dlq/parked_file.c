@@ -43,22 +43,22 @@ void parked_file_close(struct parked_file *f)
     heap_free(f);
 }
 
-static int ready(struct parked_file *f, struct db_stmt **s, const char *sql, struct err *e)
+// Like db_query_first, for a statement that runs once per record and is kept in *s.
+static int first_row(struct parked_file *f, struct db_stmt **s, const char *sql,
+                     const struct db_arg *args, struct err *e)
 {
     if (*s == NULL)
-        return db_prepare(f->db, sql, s, e);
+        return db_query_first(f->db, sql, args, s, e);
     db_reset(*s);
-    return 0;
+    db_bind_args(*s, args);
+    return db_next(*s, e);
 }
 
 int parked_file_get(struct parked_file *f, int64_t id, struct parked_row *out, struct err *e)
 {
-    int rc = ready(f, &f->get, "SELECT * FROM _leat_parked WHERE id = ?1", e);
+    int rc =
+        first_row(f, &f->get, "SELECT * FROM _leat_parked WHERE id = ?1", DB_ARGS(db_int(id)), e);
 
-    if (rc < 0)
-        return rc;
-    db_bind_int(f->get, 1, id);
-    rc = db_next(f->get, e);
     if (rc == 1)
         *out = parked_read(f->get);
     return rc;
@@ -66,15 +66,11 @@ int parked_file_get(struct parked_file *f, int64_t id, struct parked_row *out, s
 
 int parked_file_count_late(struct parked_file *f, int64_t *n, struct err *e)
 {
-    int rc = ready(
-        f, &f->count_late,
-        "SELECT coalesce(sum(n), 0) FROM (SELECT max(n) + 1 AS n FROM _leat_late GROUP BY op)", e);
+    static const char sql[] =
+        "SELECT coalesce(sum(n), 0) FROM (SELECT max(n) + 1 AS n FROM _leat_late GROUP BY op)";
+    int rc = first_row(f, &f->count_late, sql, NULL, e);
 
-    if (rc < 0)
-        return rc;
-    rc = db_next(f->count_late, e);
     *n = rc == 1 ? db_column_int(f->count_late, 0) : 0;
-    db_reset(f->count_late);
     return rc < 0 ? rc : 0;
 }
 
@@ -90,16 +86,9 @@ int parked_file_sources(struct parked_file *f, struct arena *a, const char **ids
 
 int parked_file_is_late(struct parked_file *f, const struct parked_row *row, struct err *e)
 {
-    int rc =
-        ready(f, &f->late,
-              "SELECT 1 FROM _leat_late WHERE offset = ?1 AND partition = ?2 AND topic = ?3", e);
-
-    if (rc < 0)
-        return rc;
-    db_bind_int(f->late, 1, row->offset);
-    db_bind_int(f->late, 2, row->partition);
-    db_bind_text(f->late, 3, row->topic);
-    return db_next(f->late, e);
+    return first_row(f, &f->late,
+                     "SELECT 1 FROM _leat_late WHERE offset = ?1 AND partition = ?2 AND topic = ?3",
+                     DB_ARGS(db_int(row->offset), db_int(row->partition), db_text(row->topic)), e);
 }
 
 int parked_file_each_late(struct parked_file *f,
@@ -148,16 +137,12 @@ int parked_file_request(struct parked_file *f, int64_t id, struct arena *a, stru
                         struct err *e)
 {
     struct buf out = BUF_EMPTY;
-    int rc = ready(f, &f->request,
-                   "SELECT id, target, options, body FROM _leat_deliveries JOIN _leat_sinks"
-                   " ON name = sink WHERE parked_id = ?1 AND kind = 'http'",
-                   e);
+    int rc = first_row(f, &f->request,
+                       "SELECT id, target, options, body FROM _leat_deliveries JOIN _leat_sinks"
+                       " ON name = sink WHERE parked_id = ?1 AND kind = 'http'",
+                       DB_ARGS(db_int(id)), e);
 
     *json = BYTES_NULL;
-    if (rc < 0)
-        return rc;
-    db_bind_int(f->request, 1, id);
-    rc = db_next(f->request, e);
     if (rc != 1)
         return rc;
     json_put_open(&out, NULL, '{');
@@ -170,21 +155,28 @@ int parked_file_request(struct parked_file *f, int64_t id, struct arena *a, stru
     return 0;
 }
 
+struct row_visitor {
+    int (*each)(void *arg, const struct parked_row *r);
+    void *arg;
+};
+
+static int visit_row(void *arg, struct db_stmt *s)
+{
+    const struct row_visitor *v = arg;
+    struct parked_row r = parked_read(s);
+
+    return v->each(v->arg, &r);
+}
+
 static int scan(const char *path, const char *sql,
                 int (*each)(void *arg, const struct parked_row *r), void *arg, struct err *e)
 {
-    struct db_stmt *s = NULL;
     struct parked_file *f;
     int rc = parked_file_open(&f, path, e);
 
     if (rc != 0)
         return rc;
-    rc = db_prepare(f->db, sql, &s, e);
-    while (rc == 0 && (rc = db_next(s, e)) == 1) {
-        struct parked_row r = parked_read(s);
-        rc = each(arg, &r);
-    }
-    db_stmt_free(s);
+    rc = db_each(f->db, sql, NULL, visit_row, &(struct row_visitor){each, arg}, e);
     parked_file_close(f);
     return rc < 0 ? err_wrap(e, rc, "%s", path) : rc;
 }
@@ -226,17 +218,9 @@ int parked_file_outline_range(struct parked_file *f, struct parked_range range,
         " UNION ALL SELECT id FROM blocked UNION ALL SELECT waits_for FROM blocked"
         " UNION ALL SELECT id FROM (SELECT DISTINCT entry, key FROM blocked)"
         " CROSS JOIN _leat_parked USING (entry, key)) ORDER BY id";
-    struct db_stmt *s = NULL;
-    int rc = db_prepare(f->db, range.with_blocked ? with_blocked : plain, &s, e);
+    int rc = db_each(f->db, range.with_blocked ? with_blocked : plain,
+                     DB_ARGS(db_int(range.first), db_int(range.last)), visit_row,
+                     &(struct row_visitor){each, arg}, e);
 
-    if (rc == 0) {
-        db_bind_int(s, 1, range.first);
-        db_bind_int(s, 2, range.last);
-    }
-    while (rc == 0 && (rc = db_next(s, e)) == 1) {
-        struct parked_row r = parked_read(s);
-        rc = each(arg, &r);
-    }
-    db_stmt_free(s);
     return rc < 0 ? rc : 0;
 }

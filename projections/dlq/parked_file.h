@@ -2,8 +2,8 @@
 //
 // Looks up failed (parked) records in a job database, whether or not a server has the database
 // open. All reads between open and close see the same commit.
-#ifndef LEAT_PROJECTIONS_INSPECT_PARKED_FILE_H
-#define LEAT_PROJECTIONS_INSPECT_PARKED_FILE_H
+#ifndef LEAT_PROJECTIONS_DLQ_PARKED_FILE_H
+#define LEAT_PROJECTIONS_DLQ_PARKED_FILE_H
 
 #include "runtime/engine/store.h"
 

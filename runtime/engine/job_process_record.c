@@ -5,7 +5,7 @@
 // topic:
 //
 //   first                the flight page names it (suspect.c), and run_enter processes it
-//   an entity is locked  it is rolled back, and parked as blocked by the record that holds the lock
+//   an entity is locked  it is rolled back, and parked as blocked by the record that has the lock
 //   it fails             it is parked (job_park.c), unless the error is a system error
 //   in all cases         its time advances the watermark, and whatever becomes due is handled
 //

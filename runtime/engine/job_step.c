@@ -58,7 +58,7 @@ int job_abort(struct job *j, struct err *e)
     for (int i = 0; i < j->n_ticks; i++)
         j->ticks[i].known = false;
     j->kept.needs_review = !j->mode.dictates_steps && (job_may_keep_records(j) || j->just_promoted);
-    rc = parking_load(&j->parking, e); // parked records may hold watermarks
+    rc = parking_load(&j->parking, e); // parked records may delay watermarks
     if (rc == 0 && !j->mode.muted)
         rc = pending_log_load_muted(&j->run, e);
     if (rc == 0 && j->entities != NULL)

@@ -94,10 +94,10 @@ struct operator_type {
     // parked one unless both only add. Optional: without it, no state belongs to the event's key.
     unsigned (*touches)(const struct operator *o);
     // Gives the one form of a key under which the operator keeps all its spellings, so that a
-    // parked record holds them all. Returns false if that is the key itself. Optional.
+    // parked record locks them all. Returns false if that is the key itself. Optional.
     bool (*stored_key)(const struct operator *o, const struct value *key, struct arena *a,
                        struct value *out);
-    // Between records: a parked record that came at the watermark `since` no longer holds the key,
+    // Between records: a parked record that came at the watermark `since` no longer locks the key,
     // so what operator_defers has put off for it is due again. Optional.
     int (*resume)(struct operator *o, const struct value *key, int64_t since, struct err *e);
     // All records of the step are through: send what waits for its end. Each event emitted here is
@@ -137,7 +137,7 @@ struct operator {
     // Set inside process() if the watermark is set back to where it was when the record was parked.
     bool rewound;
     bool has_deadlines;   // set by open() if the operator may have deadlines
-    bool has_parked;      // a parked record holds one of its keys with TOUCH_DEFERS
+    bool has_parked;      // a parked record locks one of its keys with TOUCH_DEFERS
     int64_t parked_since; // with `has_parked`: the earliest watermark at which such a record came
     // A parked record delays timers or windows that lead here under a key that is not known, so the
     // watermark does not pass `cap`.

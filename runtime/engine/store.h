@@ -124,8 +124,8 @@ struct parked_row {
     struct bytes edited; // what a person put in the value's place; BYTES_NULL: nothing
     struct bytes reason; // why it was skipped
     int64_t waits_for;   // the id of a record that it waits for; 0: none
-    // the entities that it holds (parked_record_locks.c); BYTES_NULL: only its own key
-    struct bytes holds;
+    // the entities that it locks (parked_record_locks.c); BYTES_NULL: only its own key
+    struct bytes locks; // the column `holds`
 };
 
 // A skip or an edit that a user has made in another database of the job (deploy/kept_records.h).
@@ -284,14 +284,14 @@ struct store_ops {
     // Calls `each` for all parked rows, or for those of one (entry, key), in id order.
     int (*park_scan)(struct store *s, const struct bytes *entry, const struct bytes *key,
                      int (*each)(void *arg, const struct parked_row *r), void *arg, struct err *e);
-    // Calls `each` for all parked rows and for skipped ones that still have holds, in id order,
-    // with only id, entry, key, state, class, waits_for and holds filled in.
+    // Calls `each` for all parked rows and for skipped ones that still have locks, in id order,
+    // with only id, entry, key, state, class, waits_for and locks filled in.
     int (*park_keys)(struct store *s, int (*each)(void *arg, const struct parked_row *r), void *arg,
                      struct err *e);
     // The head with the smallest next_at among PARKED_RETRY. 1 or 0.
     int (*park_due)(struct store *s, struct arena *a, struct parked_row *out, struct err *e);
     int64_t (*park_count)(struct store *s);
-    // Deletes the holds of a skipped row. May be NULL.
+    // Deletes the locks of a skipped row. May be NULL.
     int (*park_release)(struct store *s, int64_t id, struct err *e);
     // The writes since records were parked. Inside a step; the four may be NULL together.
     // write_find returns 1 if a column was written at a higher rank, 2 if it may have been, or 0.

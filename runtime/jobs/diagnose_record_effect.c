@@ -186,12 +186,12 @@ static struct verdict_finding find_now(const struct evidence *ev)
 
     if (ev->run_error.code != 0)
         return found(ev, "untried", -1, "A dry run is not possible: %s.", ev->run_error.text);
-    if (ev->run.held_by != 0 && (!was_read(ev) || ev->run.held_by == ev->trace.head_id)) {
+    if (ev->run.blocked_by != 0 && (!was_read(ev) || ev->run.blocked_by == ev->trace.head_id)) {
         f = found(
             ev, "behind-parked", -1,
             "It would be blocked by parked record %lld, which has the same key, state or row.",
-            (long long)ev->run.held_by);
-        f.parked = ev->run.held_by;
+            (long long)ev->run.blocked_by);
+        f.parked = ev->run.blocked_by;
         return f;
     }
     for (int i = 0; i < ev->plan->n_nodes; i++)

@@ -283,7 +283,7 @@ static void keep_row(struct fake_store *s, struct parked_row *r)
     r->headers = keep(s, r->headers);
     r->edited = keep(s, r->edited);
     r->reason = keep(s, r->reason);
-    r->holds = keep(s, r->holds);
+    r->locks = keep(s, r->locks);
 }
 
 static int store_park_add(struct store *st, struct parked_row *r, struct err *e)

@@ -10,7 +10,7 @@
 #include "runtime/jobs/dlq/decisions.h"
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/record/json_text.h"
-#include "runtime/jobs/dlq/edit_parked_records.h"
+#include "runtime/jobs/dlq/dlq.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/dlq/dlq_task.h"
@@ -89,7 +89,7 @@ static const char *validate_request(struct http_call *c)
 // --- selecting ---
 
 struct ids {
-    int64_t list[BULK_PACE_SLICE_MAX]; // limited, so that one commit can store all actions
+    int64_t list[BULK_PACE_BATCH_MAX]; // limited, so that one commit can store all actions
     size_t n;
 };
 
@@ -122,11 +122,11 @@ static int read_ids(struct http_call *c, struct ids *ids, struct err *e)
     if (c->n_shards > 1)
         return err_set(e, LEAT_EUSAGE,
                        "the job has %d shards, so give at most %d ids such as \"%d/1\"",
-                       c->n_shards, BULK_PACE_SLICE_MAX, c->shard < 0 ? 0 : c->shard);
+                       c->n_shards, BULK_PACE_BATCH_MAX, c->shard < 0 ? 0 : c->shard);
     if (has(c, "id"))
         http_answer_problem(&c->answer, 400, "body", "field id must be an integer");
     return err_set(e, LEAT_EUSAGE, "ids must be a list of at most %d integers",
-                   BULK_PACE_SLICE_MAX);
+                   BULK_PACE_BATCH_MAX);
 }
 
 // Selects records by id. Ids of reprocessed records are accepted, so a request can be repeated.
@@ -388,10 +388,10 @@ static void describe_actions(struct http_call *c, const struct decision *all, si
     c->audit_reason = reason.n > 0 ? (const char *)arena_copy(&c->arena, reason).p : NULL;
 }
 
-// Holds the version that is being built if the actions resume inputs, and only that version has
+// Retains the version that is being built if the actions resume inputs, and only that version has
 // stopped at one. Otherwise returns NULL.
-static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_job *j,
-                                             const struct decision *all, size_t n)
+static struct hosted_job *retain_stopped_build(struct http_call *c, struct hosted_job *j,
+                                               const struct decision *all, size_t n)
 {
     struct hosted_job **jobs;
     struct job_status running;
@@ -411,7 +411,7 @@ static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_
 int dlq_submit_actions(struct http_call *c, struct hosted_job *j, const struct decision *all,
                        size_t *n, int *version, struct err *e)
 {
-    struct hosted_job *built = hold_stopped_build(c, j, all, *n);
+    struct hosted_job *built = retain_stopped_build(c, j, all, *n);
     int rc = built != NULL ? job_submit_actions(built, all, *n, e) : LEAT_ENOTFOUND;
     struct job_status running;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Submits operator actions to a job of this server, or to the version that is being built.
-#ifndef LEAT_API_DLQ_ACTIONS_H
-#define LEAT_API_DLQ_ACTIONS_H
+#ifndef LEAT_API_DLQ_DLQ_ACTIONS_H
+#define LEAT_API_DLQ_DLQ_ACTIONS_H
 
 #include "runtime/api/route_helpers.h"
 #include "runtime/engine/dlq/decision.h"

@@ -6,10 +6,10 @@
 #include "runtime/api/shard_fanout.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
-#include "runtime/jobs/dlq/bulk_retry_edit_skip.h"
+#include "runtime/jobs/dlq/dlq.h"
 #include "runtime/record/json_get.h"
 
-enum { LIST_LEGS_AT_ONCE = 8 }; // bounds the responses that a page holds and discards
+enum { LIST_LEGS_AT_ONCE = 8 }; // bounds the responses that a page buffers and discards
 
 // --- the list ---
 

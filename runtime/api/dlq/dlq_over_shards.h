@@ -2,8 +2,8 @@
 //
 // The dead-letter routes over several shards or processes (shard_fanout.h). After each of these
 // functions has returned true, the handler must return at once.
-#ifndef LEAT_API_DLQ_OVER_SHARDS_H
-#define LEAT_API_DLQ_OVER_SHARDS_H
+#ifndef LEAT_API_DLQ_DLQ_OVER_SHARDS_H
+#define LEAT_API_DLQ_DLQ_OVER_SHARDS_H
 
 #include "runtime/http/route_call.h"
 

@@ -5,7 +5,7 @@
 #include "runtime/api/dlq/dlq_over_shards.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
-#include "runtime/jobs/dlq/error_cause_group.h"
+#include "runtime/jobs/dlq/error_cause.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/minmax.h"
 

@@ -64,7 +64,7 @@ static int show(struct dlq *d, struct err *e)
 }
 
 // Exports the selected dead-letter records as JSON lines. Without a filter, also exports the
-// records that wait behind a failed record.
+// records that are blocked by a failed record.
 static int export_rows(struct dlq *d, struct err *e)
 {
     const char *path = d->args->n_positional > 2 ? d->args->positional[2] : NULL;

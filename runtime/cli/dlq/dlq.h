@@ -2,11 +2,11 @@
 //
 // Internals of `leat dlq`: selects records of a job's dead-letter queue by the command's options,
 // prints them, and retries, edits or skips them.
-#ifndef LEAT_CLI_JOB_DLQ_H
-#define LEAT_CLI_JOB_DLQ_H
+#ifndef LEAT_CLI_DLQ_DLQ_H
+#define LEAT_CLI_DLQ_DLQ_H
 
 #include "runtime/cli/job/job_client.h"
-#include "runtime/jobs/dlq/bulk_retry_edit_skip.h"
+#include "runtime/jobs/dlq/dlq.h"
 
 struct dlq {
     struct args *args;
@@ -23,7 +23,7 @@ struct dlq {
 
 // Loads the dead-letter queue of the job (positional argument 1), and selects records by id
 // (arguments 2 to ids_end, and --id) or by the filter options. By default it selects all failed
-// records, but not those that wait behind them. Call dlq_free even after a failure.
+// records, but not those that they block. Call dlq_free even after a failure.
 int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_CHECKED;
 // Returns the shard of an id that is given as a plain number, or PARKED_NO_SHARD.
 int dlq_default_shard(const struct dlq *d);

@@ -6,7 +6,7 @@
 
 #include "runtime/base/edited_text.h"
 #include "runtime/cli/dlq/dlq.h"
-#include "runtime/jobs/dlq/edit_parked_records.h"
+#include "runtime/jobs/dlq/dlq.h"
 #include "runtime/cli/whole_file.h"
 #include "runtime/base/limits.h"
 #include "runtime/record/json_get.h"

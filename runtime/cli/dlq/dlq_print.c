@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "runtime/cli/output.h"
-#include "runtime/jobs/dlq/error_cause_group.h"
+#include "runtime/jobs/dlq/error_cause.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/browse/record_json.h"
 #include "runtime/base/datetime.h"
@@ -57,7 +57,7 @@ static const char *state_text(struct dlq *d, const struct parked_row *r)
 
 // --- list ---
 
-// Lists the event types of the records that wait behind the failed record `head`, e.g. "Opened,
+// Lists the event types of the records that the failed record `head` blocks, e.g. "Opened,
 // Closed". Returns NULL if none has a type.
 static const char *blocked_types(struct dlq *d, const struct parked_record *head)
 {
@@ -279,7 +279,7 @@ static void append_schema(const struct decoded_part *x, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
-// Lists the records that wait behind the failed record `head`. If there are many, prints only their
+// Lists the records that the failed record `head` blocks. If there are many, prints only their
 // count and the first and last id.
 static void append_blocked(struct dlq *d, const struct parked_record *head, struct buf *out)
 {

@@ -11,7 +11,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/server/status_overview.h"
 #include "runtime/cli/term/full_screen_mode.h"
-#include "runtime/jobs/dlq/error_cause_fingerprint.h"
+#include "runtime/jobs/dlq/error_cause.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/http_escape.h"

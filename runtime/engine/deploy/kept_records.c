@@ -271,7 +271,7 @@ bool kept_records_fill(const struct parking *p, struct parked_row *row, int clas
 
     if (k->method == KEEP_NOT || !(parking_keeps(p) || locks_less))
         return false;
-    if (p->mirrors && row->id == 0 && record_locks_find(&p->holds, k->id) == NULL)
+    if (p->mirrors && row->id == 0 && record_locks_find(&p->locks, k->id) == NULL)
         row->id = k->id;
     row->state = PARKED_FINAL;
     row->class = k->class;

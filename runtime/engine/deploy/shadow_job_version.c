@@ -418,13 +418,13 @@ static int repeat_action(struct job *j, const struct primary_action *a, int64_t 
 {
     struct decision d = {a->kind, id, .reason = a->text, .value = a->text};
     bool retries = a->kind == DECISION_RETRY || a->kind == DECISION_OVERWRITE;
-    const struct holder *x = record_locks_find(&j->parking.holds, id);
+    const struct lock_owner *x = record_locks_find(&j->parking.locks, id);
     int rc = 0;
 
     // A primary that was a shadow itself has run the earlier actions of the commit by now.
     if (retries && x != NULL && x->state == PARKED_SEQUENCE) {
         rc = run_decided(j, again, e);
-        x = record_locks_find(&j->parking.holds, id);
+        x = record_locks_find(&j->parking.locks, id);
     }
     if (rc != 0 || x == NULL || (retries && x->state == PARKED_SEQUENCE))
         return rc;

@@ -2,8 +2,8 @@
 //
 // Dead letters: records that failed for good, published for who reads the `dead` topic. Essay in
 // dead_letter.c.
-#ifndef LEAT_ENGINE_ERRORS_DEAD_LETTER_H
-#define LEAT_ENGINE_ERRORS_DEAD_LETTER_H
+#ifndef LEAT_ENGINE_DLQ_DEAD_LETTER_H
+#define LEAT_ENGINE_DLQ_DEAD_LETTER_H
 
 #include "runtime/engine/run/run.h"
 

@@ -4,9 +4,9 @@
 // finds a retry that is due, with whatever else is due, at its next turn. So the same few lines
 // serve a job that runs, one that has stopped, and the file of one that is not there at all.
 //
-//   retry       the row is due now; those behind it wait on, and run when it is cured
+//   retry       the row is due now; those that it blocks run once it has been reprocessed
 //   overwrite   the same, and the record is applied even if it has been overtaken
-//   skip        the row stays, with the reason, and is no longer parked; the job releases its holds
+//   skip        the row stays, with the reason, and is no longer parked; the job releases its locks
 //   edit        the amended value stands beside the original, and is what runs from now on
 //   undo        a skipped row is parked again; other versions see the record as it was sent
 #include "runtime/engine/dlq/decision.h"
@@ -29,8 +29,8 @@ static int retry(struct store *s, struct parked_row *row, const struct decision 
     return rc == 0 ? s->ops->park_update(s, row, e) : rc;
 }
 
-// Stops park_keys at a row that parking_load gives a holder, or that cannot be read.
-static int has_holder(void *arg, const struct parked_row *keys)
+// Stops park_keys at a row that parking_load gives a lock owner, or that cannot be read.
+static int has_lock_owner(void *arg, const struct parked_row *keys)
 {
     struct store *s = arg;
     struct parked_row row;
@@ -52,14 +52,14 @@ static int skip(struct store *s, struct parked_row *row, const struct decision *
     int rc = s->ops->park_update(s, row, e);
     if (rc != 0 || row->class == LEAT_ESINK || s->ops->writes_clear == NULL)
         return rc;
-    // The job clears the tracked writes with its last holder, which a row without holds never gets.
-    rc = s->ops->park_keys(s, has_holder, s, e);
+    // The job clears the tracked writes with its last lock owner; a row without locks gets none.
+    rc = s->ops->park_keys(s, has_lock_owner, s, e);
     return rc == 0 ? s->ops->writes_clear(s, e) : rc < 0 ? rc : 0;
 }
 
 int decision_may_retry(const struct parked_row *row, struct err *e)
 {
-    if (row->state != PARKED_SEQUENCE)
+    if (row->state != PARKED_SEQUENCE) // invariant 9 of jobs/dlq/dlq.h
         return 0;
     return err_set(e, LEAT_EINVAL,
                    "record %lld is blocked by an earlier record with the same key: retry or skip "

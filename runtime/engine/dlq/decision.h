@@ -2,8 +2,8 @@
 //
 // What a person decides about a parked record, or rules about an input or output. Essay in
 // decision.c.
-#ifndef LEAT_ENGINE_ERRORS_DECISION_H
-#define LEAT_ENGINE_ERRORS_DECISION_H
+#ifndef LEAT_ENGINE_DLQ_DECISION_H
+#define LEAT_ENGINE_DLQ_DECISION_H
 
 #include "runtime/engine/store.h"
 
@@ -23,12 +23,12 @@ enum decision_kind {
 enum render_scope {
     RENDER_NONE,   // nothing, unless the record has been edited
     RENDER_PARKED, // the parked delivery
-    RENDER_BEHIND, // also the deliveries that wait behind it
+    RENDER_BLOCKED, // also the deliveries that it blocks
 };
 
 static inline enum render_scope render_scope_of(bool render, bool behind)
 {
-    return behind ? RENDER_BEHIND : render ? RENDER_PARKED : RENDER_NONE;
+    return behind ? RENDER_BLOCKED : render ? RENDER_PARKED : RENDER_NONE;
 }
 
 struct decision {

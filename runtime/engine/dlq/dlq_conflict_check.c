@@ -3,7 +3,7 @@
 // Optimistic concurrency control between a running record and the parked ones. A record is
 // validated after it has passed through the whole plan, and rolled back if
 //
-//   an earlier parked record holds one of its entities   it is blocked (parked_record_locks.c)
+//   an earlier parked record locks one of its entities   it is blocked (parked_record_locks.c)
 //   it is a parked record, and overwrites a column or    it is overtaken
 //   state that a later record has written
 //   it is a parked record, and a row that it found       it is overtaken
@@ -13,9 +13,9 @@
 // write to each key or row. That also covers keys and rows that were unknown when the record was
 // parked, such as those of a record that could not be decoded.
 //
-// Most retries use only what their record holds. While that is expected of every parked record
+// Most retries use only what their record locks. While that is expected of every parked record
 // (COMPLETE_MARK), and NOTES_MAX notes exist, the writes to all other entities are pooled in one
-// note. It stands for each entity that a retried record has not held from the start.
+// note. It stands for each entity that a retried record has not locked from the start.
 // A record whose skip was undone (UNTRACKED_MARK) may have been overtaken at any entity.
 #include "runtime/engine/dlq/parking.h"
 
@@ -33,12 +33,12 @@ enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid n
 enum { NOTES_MAX = 4096 };
 enum { POOL = 1 }; // the entity of the pooled notes
 
-struct request parking_request(const struct parking *p)
+struct lock_request parking_request(const struct parking *p)
 {
     const struct tracer *t = &p->tracer;
-    struct request q = {.own = p->own, .touches = &t->touches, .rank = RANK_LAST};
+    struct lock_request q = {.own = p->own, .touches = &t->touches, .rank = RANK_LAST};
 
-    if (t->dequeuing && record_locks_have(&p->holds, p->own)) // an older one has left the queue
+    if (t->dequeuing && record_locks_have(&p->locks, p->own)) // an older one has left the queue
         return q;
     if (t->releasing)
         q.rank.major = t->past->rank.major | 1;
@@ -63,21 +63,21 @@ bool parking_is_complete(const struct parking *p, const struct touches *locks)
            locks->n == p->tracer.touches.n;
 }
 
-static bool has_always_held(const struct holder *x, const struct entity_write *w)
+static bool has_always_locked(const struct lock_owner *x, const struct entity_write *w)
 {
     bool has = fail_switch("pooled_writes_ignored");
 
     for (size_t i = 0; i < x->touches.n; i++) {
-        uint64_t held = x->touches.items[i].entity;
+        uint64_t locked = x->touches.items[i].entity;
 
-        if (held == COMPLETE_MARK.entity)
+        if (locked == COMPLETE_MARK.entity)
             return has;
-        has = has || held == w->entity || (w->is_watch && held == (w->entity ^ READS_BIT));
+        has = has || locked == w->entity || (w->is_watch && locked == (w->entity ^ READS_BIT));
     }
     return false;
 }
 
-static bool is_untracked(const struct holder *x)
+static bool is_untracked(const struct lock_owner *x)
 {
     for (size_t i = 0; i < x->touches.n; i++)
         if (x->touches.items[i].entity == UNTRACKED_MARK.entity)
@@ -92,7 +92,7 @@ int parking_find_write(struct tracer *t, struct entity_write w, struct err *e)
 
     if (rc == LATER_NONE && is_untracked(t->past))
         return LATER_POSSIBLE;
-    if (rc != LATER_NONE || has_always_held(t->past, &w))
+    if (rc != LATER_NONE || has_always_locked(t->past, &w))
         return rc;
     w.entity = POOL;
     rc = s->ops->write_find(s, &w, e);
@@ -141,14 +141,15 @@ static struct retry_command overwrite_command(const struct parking *p)
 }
 
 // Returns an error if the current record conflicts with a failed record or a later write. The error
-// only makes the engine roll the record back; parking.c decides what happens next.
+// only makes the engine roll the record back; parking.c decides what happens next. This enforces
+// invariants 5 and 8 of jobs/dlq/dlq.h.
 int parking_admit(struct tracer *t, struct err *e)
 {
     struct parking *p = container_of(t, struct parking, tracer);
-    struct request q = parking_request(p);
+    struct lock_request q = parking_request(p);
     int rc;
 
-    if (!p->mirrors && record_locks_block(&p->holds, &q))
+    if (!p->mirrors && record_locks_block(&p->locks, &q))
         return err_set(e, LEAT_EMISSING, "blocked by an earlier parked record");
     if (t->past == NULL || t->releasing || p->may_overwrite || p->store->ops->write_find == NULL)
         return 0;
@@ -171,9 +172,9 @@ int parking_admit(struct tracer *t, struct err *e)
                    overwrite_command(p).text);
 }
 
-int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e)
+int parking_is_outdated(struct parking *p, const struct lock_owner *x, struct err *e)
 {
-    if (!holder_is_bypassed(x) || p->store->ops->write_find == NULL)
+    if (!lock_owner_is_bypassed(x) || p->store->ops->write_find == NULL)
         return 0;
     int rc = p->store->ops->write_find(
         p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major, false}, e);
@@ -198,7 +199,7 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
 {
     uint64_t mark = record_locks_bypass_mark(row).entity;
 
-    if (!record_locks_have(&p->holds, mark))
+    if (!record_locks_have(&p->locks, mark))
         return 0;
     return store_note(p, &(struct entity_write){mark, 1, rank, false}, e);
 }
@@ -206,10 +207,11 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
 // Returns 1 if the write goes into the pool.
 static int is_pooled(struct parking *p, const struct entity_write *w, struct err *e)
 {
-    const struct holds *h = &p->holds;
+    const struct lock_table *lt = &p->locks;
 
-    if (h->n_complete != h->by_id.n || p->tracer.past != NULL || record_locks_have(h, w->entity) ||
-        (w->is_watch && record_locks_have(h, w->entity ^ READS_BIT)))
+    if (lt->n_complete != lt->by_id.n || p->tracer.past != NULL ||
+        record_locks_have(lt, w->entity) ||
+        (w->is_watch && record_locks_have(lt, w->entity ^ READS_BIT)))
         return 0;
     if (p->notes_left == 0) {
         int n = p->store->ops->writes_count(p->store, NOTES_MAX, e);
@@ -250,19 +252,19 @@ static bool is_promised_order(const struct parking *p)
 int parking_admitted(struct tracer *t, struct err *e)
 {
     struct parking *p = container_of(t, struct parking, tracer);
-    struct request q = parking_request(p);
-    int64_t rank = record_locks_effective_rank(&p->holds, &q).major;
+    struct lock_request q = parking_request(p);
+    int64_t rank = record_locks_effective_rank(&p->locks, &q).major;
     int rc = 0;
 
     if (p->store->ops->write_note == NULL)
         return 0;
     if (rank == RANK_LAST.major)
-        rank = p->holds.last->rank.major + 1;
+        rank = p->locks.last->rank.major + 1;
     // The odd rank of postponed work is also that of the next live records, so the work takes the
     // rank of its record. But it does overtake a record that has failed again.
     if (t->releasing) {
         q.rank = t->past->rank;
-        if (record_locks_find(&p->holds, q.rank.id) == t->past)
+        if (record_locks_find(&p->locks, q.rank.id) == t->past)
             rank = min_i64(rank, q.rank.major);
     }
     if (p->written == NULL)

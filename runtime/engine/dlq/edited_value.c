@@ -24,7 +24,7 @@ static bool is_container(const struct value *v)
     return value_is_object(v) || value_is_array(v);
 }
 
-// Returns the empty string for a value that JSON cannot hold.
+// Returns the empty string for a value that JSON cannot represent.
 static struct bytes json_of(const struct value *v, struct arena *a)
 {
     struct buf b = BUF_EMPTY;

@@ -2,8 +2,8 @@
 //
 // Merges a user's edit of a parked record with the original. The user edits JSON, which shows
 // neither which strings are bytes nor the unknown fields of a Protobuf message.
-#ifndef LEAT_ENGINE_ERRORS_EDITED_VALUE_H
-#define LEAT_ENGINE_ERRORS_EDITED_VALUE_H
+#ifndef LEAT_ENGINE_DLQ_EDITED_VALUE_H
+#define LEAT_ENGINE_DLQ_EDITED_VALUE_H
 
 #include "runtime/record/value.h"
 

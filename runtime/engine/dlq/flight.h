@@ -4,8 +4,8 @@
 // file, the engine writes into it which record runs, with plain stores. When the process is killed,
 // by itself or by others, the page still says what ran; nothing is written to disk for it. (A power
 // cut may lose it, and is no record's fault.)
-#ifndef LEAT_ENGINE_ERRORS_FLIGHT_H
-#define LEAT_ENGINE_ERRORS_FLIGHT_H
+#ifndef LEAT_ENGINE_DLQ_FLIGHT_H
+#define LEAT_ENGINE_DLQ_FLIGHT_H
 
 #include "runtime/base/uuid.h"
 

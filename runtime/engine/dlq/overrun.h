@@ -10,8 +10,8 @@
 //
 // The step ends after it, so one note is enough: the next such record is of another step. What is
 // noted is where the record came from and its key, because the batch may have grown meanwhile.
-#ifndef LEAT_ENGINE_ERRORS_OVERRUN_H
-#define LEAT_ENGINE_ERRORS_OVERRUN_H
+#ifndef LEAT_ENGINE_DLQ_OVERRUN_H
+#define LEAT_ENGINE_DLQ_OVERRUN_H
 
 #include "runtime/plan/plan.h"
 #include "runtime/record/event.h"

@@ -3,7 +3,7 @@
 // Lock queues for parked records. Each entity (a key or a table row) has one queue per lock mode,
 // in arrival order. Which queues block a new record depends on how it uses the entity:
 //
-//                       held to read   held to add   held in order
+//                       read lock      add lock       order lock
 //   reads                   -             waits          waits
 //   adds                    -               -            waits
 //   writes in order         -             waits          waits
@@ -44,8 +44,8 @@ enum queue_kind {
 enum { TOUCH_BYTES = 17, DEFERRAL_BYTES = 20 }; // sizes of a stored lock's fixed fields
 
 struct queue {
-    struct hold *first, *last;
-    struct hold *recent; // where the last search has ended, or NULL
+    struct queued_lock *first, *last;
+    struct queued_lock *recent; // where the last search has ended, or NULL
 };
 
 struct entity {
@@ -55,62 +55,62 @@ struct entity {
     bool is_unordered; // the watermarks in a queue may not ascend
 };
 
-struct hold {
-    struct holder *holder;
+struct queued_lock {
+    struct lock_owner *owner;
     const struct touch *touch; // the locked entity; NULL for the parked record's own key
     struct entity *entity;
     struct queue *queue;
-    struct hold *prev, *next;
+    struct queued_lock *prev, *next;
 };
 
-static struct entity *entity_find(const struct holds *h, uint64_t name)
+static struct entity *entity_find(const struct lock_table *lt, uint64_t name)
 {
-    return hashmap_get(&h->entities, bytes_of(&name, sizeof name));
+    return hashmap_get(&lt->entities, bytes_of(&name, sizeof name));
 }
 
 // Tests whether the record has arrived before `rank`, as one step of a walk.
-static bool precedes(const struct holder *x, struct rank rank)
+static bool precedes(const struct lock_owner *x, struct rank rank)
 {
     (void)failpoint("parked_visit");
     return rank_is_before(x->rank, rank);
 }
 
 // Returns the queue's last lock before `rank`, or NULL.
-static struct hold *last_before(struct queue *q, struct rank rank)
+static struct queued_lock *last_before(struct queue *q, struct rank rank)
 {
-    struct hold *hold = q->recent != NULL ? q->recent : q->first;
+    struct queued_lock *lock = q->recent != NULL ? q->recent : q->first;
 
-    if (q->first == NULL || !precedes(q->first->holder, rank))
+    if (q->first == NULL || !precedes(q->first->owner, rank))
         return NULL;
-    if (precedes(q->last->holder, rank))
+    if (precedes(q->last->owner, rank))
         return q->last;
-    while (!precedes(hold->holder, rank))
-        hold = hold->prev;
-    while (precedes(hold->next->holder, rank))
-        hold = hold->next;
-    return q->recent = hold;
+    while (!precedes(lock->owner, rank))
+        lock = lock->prev;
+    while (precedes(lock->next->owner, rank))
+        lock = lock->next;
+    return q->recent = lock;
 }
 
 // Returns the watermark after which the lock postpones timers or windows.
-static int64_t defers_after(const struct hold *hold)
+static int64_t defers_after(const struct queued_lock *lock)
 {
-    return hold->touch != NULL && hold->touch->op != 0 ? hold->touch->watermark : INT64_MAX;
+    return lock->touch != NULL && lock->touch->op != 0 ? lock->touch->watermark : INT64_MAX;
 }
 
-void record_locks_init(struct holds *h)
+void record_locks_init(struct lock_table *lt)
 {
-    *h = (struct holds){0};
-    hashmap_init(&h->entities, random_entropy_u64());
-    hashmap_init(&h->by_id, random_entropy_u64());
+    *lt = (struct lock_table){0};
+    hashmap_init(&lt->entities, random_entropy_u64());
+    hashmap_init(&lt->by_id, random_entropy_u64());
 }
 
-void record_locks_deinit(struct holds *h)
+void record_locks_deinit(struct lock_table *lt)
 {
-    while (h->first != NULL)
-        record_locks_remove(h, h->first);
-    ASSERT(h->entities.n == 0 && h->by_id.n == 0);
-    hashmap_deinit(&h->entities);
-    hashmap_deinit(&h->by_id);
+    while (lt->first != NULL)
+        record_locks_remove(lt, lt->first);
+    ASSERT(lt->entities.n == 0 && lt->by_id.n == 0);
+    hashmap_deinit(&lt->entities);
+    hashmap_deinit(&lt->by_id);
 }
 
 uint64_t record_locks_operator(struct bytes id)
@@ -188,7 +188,7 @@ void record_locks_unite(struct touches *own, struct bytes encoded)
 
 // --- waking ---
 
-static void move_to(struct holder *x, struct ordered_set *set)
+static void move_to(struct lock_owner *x, struct ordered_set *set)
 {
     if (x->set != NULL)
         ordered_set_remove(x->set, &x->node);
@@ -196,65 +196,71 @@ static void move_to(struct holder *x, struct ordered_set *set)
         ordered_set_add(set, &x->node, bytes_of(x->order, sizeof x->order));
 }
 
-static struct holder *first_of(const struct ordered_set *set)
+static struct lock_owner *first_of(const struct ordered_set *set)
 {
     struct ordered_node *node = ordered_set_after(set, BYTES_NULL);
 
-    return node != NULL ? container_of(node, struct holder, node) : NULL;
+    return node != NULL ? container_of(node, struct lock_owner, node) : NULL;
 }
 
-void record_locks_wake(struct holds *h, struct holder *x)
+void record_locks_wake(struct lock_table *lt, struct lock_owner *x)
 {
     (void)failpoint("parked_visit");
-    if (record_locks_find(h, x->rank.id) == x) // one that is being replaced has the same key
-        move_to(x, &h->awake);
+    if (record_locks_find(lt, x->rank.id) == x) // one that is being replaced has the same key
+        move_to(x, &lt->awake);
 }
 
-void record_locks_sleep(struct holds *h, struct holder *x)
+void record_locks_sleep(struct lock_table *lt, struct lock_owner *x)
 {
-    struct holder *by = x->state == PARKED_SEQUENCE ? record_locks_find(h, x->waits_for) : NULL;
+    struct lock_owner *by =
+        x->state == PARKED_SEQUENCE ? record_locks_find(lt, x->waits_for) : NULL;
 
     move_to(x, by != NULL ? &by->waiters : NULL);
 }
 
-struct holder *record_locks_first_awake(const struct holds *h)
+struct lock_owner *record_locks_first_awake(const struct lock_table *lt)
 {
-    return first_of(&h->awake);
+    return first_of(&lt->awake);
 }
 
 // Wakes the later users of a row that `x` is the first to miss: its creator inherits x's rank.
-static void wake_creators(struct holds *h, const struct holder *x, const struct entity *en)
+static void wake_creators(struct lock_table *lt, const struct lock_owner *x,
+                          const struct entity *en)
 {
     for (int kind = QUEUE_READ; kind <= QUEUE_ORDER; kind++)
-        for (const struct hold *hold = en->queues[kind].last;
-             hold != NULL && precedes(x, hold->holder->rank); hold = hold->prev)
-            record_locks_wake(h, hold->holder);
+        for (const struct queued_lock *lock = en->queues[kind].last;
+             lock != NULL && precedes(x, lock->owner->rank); lock = lock->prev)
+            record_locks_wake(lt, lock->owner);
 }
 
-// --- holders ---
+// --- lock owners ---
 
-static void enqueue(struct holds *h, struct holder *x, const struct touch *t, enum queue_kind kind)
+static void enqueue(struct lock_table *lt, struct lock_owner *x, const struct touch *t,
+                    enum queue_kind kind)
 {
     uint64_t name = t != NULL ? t->entity : x->own;
-    struct entity *en = entity_find(h, name);
-    struct hold *hold = &x->holds[x->n_holds++], *prev;
+    struct entity *en = entity_find(lt, name);
+    struct queued_lock *lock = &x->locks[x->n_locks++], *prev;
     struct queue *q;
 
     if (en == NULL) {
         en = heap_zalloc(sizeof *en);
         en->name = name;
-        (void)hashmap_put(&h->entities, bytes_of(&name, sizeof name), en);
+        (void)hashmap_put(&lt->entities, bytes_of(&name, sizeof name), en);
     }
     q = &en->queues[kind];
     prev = last_before(q, x->rank);
-    *hold = (struct hold){x, t, en, q, prev, prev != NULL ? prev->next : q->first};
-    *(hold->prev != NULL ? &hold->prev->next : &q->first) = hold;
-    *(hold->next != NULL ? &hold->next->prev : &q->last) = hold;
+    *lock = (struct queued_lock){x, t, en, q, prev, prev != NULL ? prev->next : q->first};
+    *(lock->prev != NULL ? &lock->prev->next : &q->first) = lock;
+    *(lock->next != NULL ? &lock->next->prev : &q->last) = lock;
+    // Invariant 5 (jobs/dlq/dlq.h): conflict checks read only the head of a queue.
+    ASSERT(prev == NULL || rank_is_before(prev->owner->rank, x->rank));
+    ASSERT(lock->next == NULL || !rank_is_before(lock->next->owner->rank, x->rank));
     en->n++;
-    en->is_unordered |= (prev != NULL && defers_after(prev) > defers_after(hold)) ||
-                        (hold->next != NULL && defers_after(hold) > defers_after(hold->next));
+    en->is_unordered |= (prev != NULL && defers_after(prev) > defers_after(lock)) ||
+                        (lock->next != NULL && defers_after(lock) > defers_after(lock->next));
     if (kind == QUEUE_WANTED && prev == NULL)
-        wake_creators(h, x, en);
+        wake_creators(lt, x, en);
 }
 
 static enum queue_kind queue_of(unsigned modes)
@@ -264,46 +270,48 @@ static enum queue_kind queue_of(unsigned modes)
     return modes & TOUCH_ADD ? QUEUE_ADD : QUEUE_READ;
 }
 
-static void enqueue_all(struct holds *h, struct holder *x, bool misses)
+static void enqueue_all(struct lock_table *lt, struct lock_owner *x, bool misses)
 {
-    bool passed = holder_is_bypassed(x); // if so, only readers of its row version are blocked
+    bool passed = lock_owner_is_bypassed(x); // if so, only readers of its row version are blocked
 
-    x->holds = heap_alloc((2 * x->touches.n + 1) * sizeof *x->holds);
+    x->locks = heap_alloc((2 * x->touches.n + 1) * sizeof *x->locks);
     if (x->own != 0)
-        enqueue(h, x, NULL, x->holding && !passed ? QUEUE_ORDER : QUEUE_ALONE);
+        enqueue(lt, x, NULL, x->is_blocking && !passed ? QUEUE_ORDER : QUEUE_ALONE);
     for (size_t i = 0; i < x->touches.n; i++) {
         const struct touch *t = &x->touches.items[i];
 
         // TOUCH_ABSENT alone is no lock: it only notes that the row was missing.
-        if (x->holding && t->modes != TOUCH_ABSENT && (!passed || queue_of(t->modes) == QUEUE_ADD))
-            enqueue(h, x, t, queue_of(t->modes));
+        if (x->is_blocking && t->modes != TOUCH_ABSENT &&
+            (!passed || queue_of(t->modes) == QUEUE_ADD))
+            enqueue(lt, x, t, queue_of(t->modes));
         if (t->modes & (misses ? TOUCH_ABSENT : TOUCH_NEEDED))
-            enqueue(h, x, t, QUEUE_WANTED);
+            enqueue(lt, x, t, QUEUE_WANTED);
     }
 }
 
-static bool is_complete(const struct holder *x)
+static bool is_complete(const struct lock_owner *x)
 {
     size_t n = 0;
 
     while (n < x->touches.n && x->touches.items[n].modes != TOUCH_ABSENT)
         n++;
-    return x->holding && !holder_is_bypassed(x) && n + 1 == x->touches.n &&
+    return x->is_blocking && !lock_owner_is_bypassed(x) && n + 1 == x->touches.n &&
            x->touches.items[n].entity == COMPLETE_MARK.entity;
 }
 
-struct holder *record_locks_add(struct holds *h, const struct parked_row *row, bool holding)
+struct lock_owner *record_locks_add(struct lock_table *lt, const struct parked_row *row,
+                                    bool is_blocking)
 {
-    struct holder *x = heap_alloc(sizeof *x);
-    struct holder *replaced = hashmap_put(&h->by_id, bytes_of(&row->id, sizeof row->id), x);
+    struct lock_owner *x = heap_alloc(sizeof *x);
+    struct lock_owner *replaced = hashmap_put(&lt->by_id, bytes_of(&row->id, sizeof row->id), x);
 
-    *x = (struct holder){.state = row->state,
-                         .holding = holding && row->state != PARKED_SKIPPED,
-                         .waits_for = row->waits_for,
-                         .own = record_locks_own(row->entry, row->key),
-                         .prev = replaced != NULL ? replaced : h->recent};
-    if (row->holds.n > 0)
-        buf_append_bytes(&x->encoded, row->holds);
+    *x = (struct lock_owner){.state = row->state,
+                             .is_blocking = is_blocking && row->state != PARKED_SKIPPED,
+                             .waits_for = row->waits_for,
+                             .own = record_locks_own(row->entry, row->key),
+                             .prev = replaced != NULL ? replaced : lt->recent};
+    if (row->locks.n > 0)
+        buf_append_bytes(&x->encoded, row->locks);
     x->rank = (struct rank){record_locks_decode(buf_bytes(&x->encoded), &x->touches), row->id};
     if (x->rank.major == 0)
         x->rank.major = 2 * row->id;
@@ -311,110 +319,111 @@ struct holder *record_locks_add(struct holds *h, const struct parked_row *row, b
     store_be64(x->order + 8, (uint64_t)x->rank.id);
     if (replaced != NULL)
         move_to(replaced, NULL);
-    else if (h->last != NULL && precedes(h->last, x->rank))
-        x->prev = h->last;
+    else if (lt->last != NULL && precedes(lt->last, x->rank))
+        x->prev = lt->last;
     while (x->prev != NULL && precedes(x, x->prev->rank))
         x->prev = x->prev->prev;
-    x->next = x->prev != NULL ? x->prev->next : h->first;
+    x->next = x->prev != NULL ? x->prev->next : lt->first;
     for (; x->next != NULL && precedes(x->next, x->rank); x->next = x->next->next)
         x->prev = x->next;
-    h->recent = x->prev != h->last ? x : h->recent;
-    *(x->prev != NULL ? &x->prev->next : &h->first) = x;
-    *(x->next != NULL ? &x->next->prev : &h->last) = x;
+    lt->recent = x->prev != lt->last ? x : lt->recent;
+    *(x->prev != NULL ? &x->prev->next : &lt->first) = x;
+    *(x->next != NULL ? &x->next->prev : &lt->last) = x;
     if (row->state != PARKED_SKIPPED)
-        enqueue_all(h, x, row->class == LEAT_EMISSING);
+        enqueue_all(lt, x, row->class == LEAT_EMISSING);
     x->is_complete = is_complete(x);
-    h->n_complete += x->is_complete;
-    record_locks_sleep(h, x);
+    lt->n_complete += x->is_complete;
+    record_locks_sleep(lt, x);
     return x;
 }
 
-void record_locks_release(struct holds *h, struct holder *x)
+void record_locks_release(struct lock_table *lt, struct lock_owner *x)
 {
-    for (; x->n_holds > 0; x->n_holds--) {
-        struct hold *hold = &x->holds[x->n_holds - 1];
-        struct entity *en = hold->entity;
+    for (; x->n_locks > 0; x->n_locks--) {
+        struct queued_lock *lock = &x->locks[x->n_locks - 1];
+        struct entity *en = lock->entity;
 
-        *(hold->prev != NULL ? &hold->prev->next : &hold->queue->first) = hold->next;
-        *(hold->next != NULL ? &hold->next->prev : &hold->queue->last) = hold->prev;
-        if (hold->queue->recent == hold)
-            hold->queue->recent = hold->prev;
+        *(lock->prev != NULL ? &lock->prev->next : &lock->queue->first) = lock->next;
+        *(lock->next != NULL ? &lock->next->prev : &lock->queue->last) = lock->prev;
+        if (lock->queue->recent == lock)
+            lock->queue->recent = lock->prev;
         if (--en->n == 0)
-            heap_free(hashmap_remove(&h->entities, bytes_of(&en->name, sizeof en->name)));
+            heap_free(hashmap_remove(&lt->entities, bytes_of(&en->name, sizeof en->name)));
     }
-    h->n_complete -= x->is_complete;
-    x->holding = x->is_complete = false;
-    for (struct holder *y; (y = first_of(&x->waiters)) != NULL;)
-        move_to(y, &h->awake);
-    for (struct holder *y = h->first; fail_switch("release_wakes_all") && y != NULL; y = y->next)
-        record_locks_wake(h, y);
+    lt->n_complete -= x->is_complete;
+    x->is_blocking = x->is_complete = false;
+    for (struct lock_owner *y; (y = first_of(&x->waiters)) != NULL;)
+        move_to(y, &lt->awake);
+    for (struct lock_owner *y = lt->first; fail_switch("release_wakes_all") && y != NULL;
+         y = y->next)
+        record_locks_wake(lt, y);
     if (x->state == PARKED_SKIPPED)
-        record_locks_wake(h, x);
+        record_locks_wake(lt, x);
 }
 
-void record_locks_remove(struct holds *h, struct holder *x)
+void record_locks_remove(struct lock_table *lt, struct lock_owner *x)
 {
-    record_locks_release(h, x);
+    record_locks_release(lt, x);
     move_to(x, NULL);
-    if (h->recent == x)
-        h->recent = x->prev;
-    if (record_locks_find(h, x->rank.id) == x)
-        (void)hashmap_remove(&h->by_id, bytes_of(&x->rank.id, sizeof x->rank.id));
-    *(x->prev != NULL ? &x->prev->next : &h->first) = x->next;
-    *(x->next != NULL ? &x->next->prev : &h->last) = x->prev;
+    if (lt->recent == x)
+        lt->recent = x->prev;
+    if (record_locks_find(lt, x->rank.id) == x)
+        (void)hashmap_remove(&lt->by_id, bytes_of(&x->rank.id, sizeof x->rank.id));
+    *(x->prev != NULL ? &x->prev->next : &lt->first) = x->next;
+    *(x->next != NULL ? &x->next->prev : &lt->last) = x->prev;
     buf_deinit(&x->encoded);
     heap_free(x->touches.items);
-    heap_free(x->holds);
+    heap_free(x->locks);
     heap_free(x);
 }
 
-struct holder *record_locks_find(const struct holds *h, int64_t id)
+struct lock_owner *record_locks_find(const struct lock_table *lt, int64_t id)
 {
-    return hashmap_get(&h->by_id, bytes_of(&id, sizeof id));
+    return hashmap_get(&lt->by_id, bytes_of(&id, sizeof id));
 }
 
-bool record_locks_have(const struct holds *h, uint64_t entity)
+bool record_locks_have(const struct lock_table *lt, uint64_t entity)
 {
-    return entity_find(h, entity) != NULL;
+    return entity_find(lt, entity) != NULL;
 }
 
-bool record_locks_want(const struct holds *h, uint64_t entity)
+bool record_locks_want(const struct lock_table *lt, uint64_t entity)
 {
-    const struct entity *en = entity_find(h, entity);
+    const struct entity *en = entity_find(lt, entity);
 
     return en != NULL && en->queues[QUEUE_WANTED].first != NULL;
 }
 
 // --- conflicts ---
 
-struct rank record_locks_effective_rank(const struct holds *h, const struct request *q)
+struct rank record_locks_effective_rank(const struct lock_table *lt, const struct lock_request *q)
 {
     struct rank rank = q->rank;
 
     for (size_t i = 0; i < q->touches->n; i++) {
         const struct touch *t = &q->touches->items[i];
-        const struct entity *en = t->modes & TOUCH_CREATES ? entity_find(h, t->entity) : NULL;
-        const struct hold *wanted = en != NULL ? en->queues[QUEUE_WANTED].first : NULL;
+        const struct entity *en = t->modes & TOUCH_CREATES ? entity_find(lt, t->entity) : NULL;
+        const struct queued_lock *wanted = en != NULL ? en->queues[QUEUE_WANTED].first : NULL;
 
-        if (wanted != NULL && rank_is_before(wanted->holder->rank, rank))
-            rank = wanted->holder->rank;
+        if (wanted != NULL && rank_is_before(wanted->owner->rank, rank))
+            rank = wanted->owner->rank;
     }
     return rank;
 }
 
 struct search {
-    bool latest;          // find the last blocker in arrival order, not just any
-    struct holder *found; // the blocker found so far, or NULL
+    bool latest;              // find the last blocker in arrival order, not just any
+    struct lock_owner *found; // the blocker found so far, or NULL
 };
 
 static void search_queue(struct search *s, struct queue *q, struct rank rank)
 {
-    const struct hold *hold = s->latest ? last_before(q, rank) : q->first;
+    const struct queued_lock *lock = s->latest ? last_before(q, rank) : q->first;
 
-    if (hold == NULL || !precedes(hold->holder, rank))
+    if (lock == NULL || !precedes(lock->owner, rank))
         return;
-    if (s->found == NULL || rank_is_before(s->found->rank, hold->holder->rank))
-        s->found = hold->holder;
+    if (s->found == NULL || rank_is_before(s->found->rank, lock->owner->rank))
+        s->found = lock->owner;
 }
 
 static void search_entity(struct search *s, struct entity *en, unsigned modes, struct rank rank)
@@ -428,36 +437,39 @@ static void search_entity(struct search *s, struct entity *en, unsigned modes, s
         search_queue(s, &en->queues[QUEUE_READ], rank);
 }
 
-static struct holder *search(const struct holds *h, const struct request *q, bool latest)
+static struct lock_owner *search(const struct lock_table *lt, const struct lock_request *q,
+                                 bool latest)
 {
     struct search s = {.latest = latest};
-    struct rank rank = record_locks_effective_rank(h, q);
+    struct rank rank = record_locks_effective_rank(lt, q);
 
     if (q->own != 0)
-        search_entity(&s, entity_find(h, q->own), TOUCH_ORDER, q->rank);
+        search_entity(&s, entity_find(lt, q->own), TOUCH_ORDER, q->rank);
     for (size_t i = 0; i < q->touches->n && (latest || s.found == NULL); i++) {
         const struct touch *t = &q->touches->items[i];
 
         if (t->lock != LOCK_NONE)
-            search_entity(&s, entity_find(h, t->entity), t->modes, rank);
+            search_entity(&s, entity_find(lt, t->entity), t->modes, rank);
     }
+    // Invariant 6 (jobs/dlq/dlq.h).
+    ASSERT(s.found == NULL || (s.found->is_blocking && rank_is_before(s.found->rank, q->rank)));
     return s.found;
 }
 
-bool record_locks_block(const struct holds *h, const struct request *q)
+bool record_locks_block(const struct lock_table *lt, const struct lock_request *q)
 {
-    return search(h, q, false) != NULL;
+    return search(lt, q, false) != NULL;
 }
 
-struct holder *record_locks_blocker(const struct holds *h, const struct request *q)
+struct lock_owner *record_locks_blocker(const struct lock_table *lt, const struct lock_request *q)
 {
-    return search(h, q, true);
+    return search(lt, q, true);
 }
 
 // The watermark at a record's arrival is stored only where it postpones timers or windows.
 static bool may_be_before(const struct queue *q, int64_t due)
 {
-    const struct touches *all = q->first != NULL ? &q->first->holder->touches : NULL;
+    const struct touches *all = q->first != NULL ? &q->first->owner->touches : NULL;
 
     for (size_t i = 0; all != NULL && i < all->n; i++)
         if (all->items[i].op != 0)
@@ -465,9 +477,9 @@ static bool may_be_before(const struct queue *q, int64_t due)
     return all != NULL;
 }
 
-bool record_locks_may_precede(const struct holds *h, const struct touch *use, int64_t time)
+bool record_locks_may_precede(const struct lock_table *lt, const struct touch *use, int64_t time)
 {
-    const struct entity *en = entity_find(h, use->entity);
+    const struct entity *en = entity_find(lt, use->entity);
     enum queue_kind own = queue_of(use->modes);
 
     for (enum queue_kind kind = QUEUE_READ; en != NULL && kind <= QUEUE_ORDER; kind++)
@@ -476,21 +488,21 @@ bool record_locks_may_precede(const struct holds *h, const struct touch *use, in
     return false;
 }
 
-int64_t record_locks_worst_blocker(struct holds *h, int64_t *keys)
+int64_t record_locks_worst_blocker(struct lock_table *lt, int64_t *keys)
 {
-    const struct holder *worst = NULL;
+    const struct lock_owner *worst = NULL;
 
-    for (struct holder *x = h->first; x != NULL; x = x->next) {
-        const struct holder *by =
-            x->state == PARKED_SEQUENCE ? record_locks_find(h, x->waits_for) : NULL;
-        bool has_failed = x->state != PARKED_SEQUENCE && x->holding;
+    for (struct lock_owner *x = lt->first; x != NULL; x = x->next) {
+        const struct lock_owner *by =
+            x->state == PARKED_SEQUENCE ? record_locks_find(lt, x->waits_for) : NULL;
+        bool has_failed = x->state != PARKED_SEQUENCE && x->is_blocking;
 
         x->blocked_keys = 0;
         x->cause = has_failed ? x : NULL;
         if (by == NULL || !rank_is_before(by->rank, x->rank) || by->cause == NULL)
             continue;
         x->cause = by->cause;
-        if (x->own != 0 && (x->n_holds == 0 || x->holds[0].prev != NULL))
+        if (x->own != 0 && (x->n_locks == 0 || x->locks[0].prev != NULL))
             continue; // an earlier record has the same key
         x->cause->blocked_keys++;
         if (worst == NULL || x->cause->blocked_keys > worst->blocked_keys)
@@ -500,14 +512,16 @@ int64_t record_locks_worst_blocker(struct holds *h, int64_t *keys)
     return worst != NULL ? worst->rank.id : 0;
 }
 
-struct holder *record_locks_next_failed(const struct holds *h, uint64_t own, int64_t after)
+struct lock_owner *record_locks_next_failed(const struct lock_table *lt, uint64_t own,
+                                            int64_t after)
 {
-    const struct entity *en = entity_find(h, own);
-    struct holder *found = NULL;
+    const struct entity *en = entity_find(lt, own);
+    struct lock_owner *found = NULL;
 
     for (int kind = QUEUE_ORDER; en != NULL && kind <= QUEUE_ALONE; kind++)
-        for (const struct hold *hold = en->queues[kind].first; hold != NULL; hold = hold->next) {
-            struct holder *x = hold->holder;
+        for (const struct queued_lock *lock = en->queues[kind].first; lock != NULL;
+             lock = lock->next) {
+            struct lock_owner *x = lock->owner;
 
             if (x->state != PARKED_SEQUENCE && x->rank.id > after &&
                 (found == NULL || x->rank.id < found->rank.id))
@@ -516,16 +530,17 @@ struct holder *record_locks_next_failed(const struct holds *h, uint64_t own, int
     return found;
 }
 
-bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end)
+bool record_locks_defer(const struct lock_table *lt, uint64_t entity, int64_t due, int64_t end)
 {
-    const struct entity *en = entity_find(h, entity);
+    const struct entity *en = entity_find(lt, entity);
 
     for (int kind = QUEUE_ADD; en != NULL && kind <= QUEUE_ORDER; kind++)
-        for (const struct hold *hold = en->queues[kind].first; hold != NULL; hold = hold->next) {
+        for (const struct queued_lock *lock = en->queues[kind].first; lock != NULL;
+             lock = lock->next) {
             (void)failpoint("parked_visit");
-            if (defers_after(hold) < due && hold->touch->time < end)
+            if (defers_after(lock) < due && lock->touch->time < end)
                 return true;
-            if (defers_after(hold) >= due && !en->is_unordered)
+            if (defers_after(lock) >= due && !en->is_unordered)
                 break;
         }
     return false;

@@ -1,53 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A dead-letter queue that keeps the order of each entity that it locks.
-//
-// An entity is a record's own key at its entry, a key of an operator with state, a row of a table
-// or a key of a published changelog (run_trace.c). A parked record holds all entities that it
-// touches, except those that run_lock_policy.h exempts, or none:
-//
-//   class                                     state                        holds
-//   decode schema number                      final                        if errors.park_all
-//   missing                                   retry 1 s, 10 s ..., final   unless park = "record"
-//   all others                                final                        unless park = "record"
-//   none: an earlier record holds an entity   sequence                     always
-//
-//   state       left when                        by running the record, which
-//   retry       next_at has come                   succeeds: the row is deleted
-//   sequence    no earlier holder conflicts        fails: retry or final, by its class
-//   final       a person asks for a retry          conflicts with an earlier holder: sequence
-//   overtaken   a person asks for a retry          would overwrite newer data: overtaken
-//
-// A kept record is final without having failed (kept_records.h), and holds unless it has a class.
-// A failed request is final, but has no holder and is not counted (entities/failed_requests.h).
-//
-// Any state becomes `skipped` when a person says so, and a failed version of a changelog's row does
-// when a newer version arrives. If the changelog feeds a table with a history, the failed version
-// is only passed instead: it keeps its state, and once a newer one has been applied it is outdated,
-// so that its retry goes into the history alone.
-//
-// Invariants:
-//
-//   1. No record takes effect while an earlier holder conflicts with it (parked_record_locks.c).
-//      The exception is a record that creates a row for lack of which the holder has failed.
-//   2. Nothing that is due for a held key is handled if a holder arrived before it became due. It
-//      is handled right after the last such holder, and each holder runs with the watermarks that
-//      it found on arrival. So a key's timers, windows and ttl keep their place among its records.
-//   3. No parked record overwrites what a later record has written, unless a person has asked for
-//      that, or the record has read that row or state, and it has no locks (dlq_conflict_check.c).
-//   4. A record only waits for one of a lower rank, so there is no cycle. After a step, each
-//      waiting record has an earlier holder that conflicts with it.
-//   5. While nothing is parked, no record is traced.
-//
-// Everything is rows of the step: parked rows, their removal, the dead letter. The holds in memory
-// are only a copy of them; an aborted step reads them again.
+// The states of parked records and their transitions. jobs/dlq/dlq.h has the table, and the
+// invariants that are cited here by number.
 //
 // No wait is longer than the one that was asked for. The times in the rows are the wall's, and that
 // clock may be set back: while the job runs, its waits go by a clock that goes on regardless; a row
 // that would still wait for longer than any wait there is was parked before, by another clock, and
 // is due.
-//
-// A dead letter goes out when a record's parking is final, never for those that merely wait.
 #include "runtime/engine/dlq/parking.h"
 
 #include "runtime/base/array.h"
@@ -104,18 +63,19 @@ static void wait_for_row(const struct parking *p, const struct parked_row *row, 
     v->state = left > 0 ? PARKED_RETRY : PARKED_FINAL;
 }
 
-static bool is_holding(const struct parking *p, const struct parked_row *row)
+static bool blocks_others(const struct parking *p, const struct parked_row *row)
 {
     return record_locks_apply(&p->plan->errors, row);
 }
 
-// Every parked row has a holder and is counted in one state, and tracing follows the holders.
+// Checks invariants 3 and 4, and that each parked row is counted in one state.
 static bool parking_is_sound(const struct parking *p)
 {
-    return (int64_t)p->holds.by_id.n >= p->count &&
-           (p->run->tracer != NULL) == parking_is_active(p) &&
-           p->in_state[PARKED_RETRY] + p->in_state[PARKED_FINAL] + p->in_state[PARKED_SEQUENCE] ==
-               p->count;
+    const int64_t *n = p->in_state;
+
+    DEBUG_ASSERT(n[PARKED_RETRY] + n[PARKED_FINAL] + n[PARKED_SEQUENCE] == p->count);
+    return (int64_t)p->locks.by_id.n >= p->count &&
+           (p->run->tracer != NULL) == parking_is_active(p);
 }
 
 static void tally(struct parking *p, enum parked_state state, int n)
@@ -131,8 +91,8 @@ static void tally(struct parking *p, enum parked_state state, int n)
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r)
 {
     *p = (struct parking){.plan = plan, .store = s, .run = r, .next_at = INT64_MAX, .dirty = true};
-    record_locks_init(&p->holds);
-    tracer_init(&p->tracer, plan, r, &p->holds);
+    record_locks_init(&p->locks);
+    tracer_init(&p->tracer, plan, r, &p->locks);
     p->tracer.admit = parking_admit;
     p->tracer.admitted = parking_admitted;
 }
@@ -141,32 +101,32 @@ void parking_deinit(struct parking *p)
 {
     tracer_deinit(&p->tracer);
     failed_requests_clear(&p->requests);
-    record_locks_deinit(&p->holds);
+    record_locks_deinit(&p->locks);
     parking_drop_written(p);
     heap_free(p->merged.items);
     buf_deinit(&p->encoded);
 }
 
-static struct request request_of(const struct holder *x)
+static struct lock_request request_of(const struct lock_owner *x)
 {
-    return (struct request){.own = x->own, .touches = &x->touches, .rank = x->rank};
+    return (struct lock_request){.own = x->own, .touches = &x->touches, .rank = x->rank};
 }
 
-// Tests whether the record that the waiting one names in its row still holds anything.
-static bool names_a_holder(const struct parking *p, const struct holder *x)
+// Tests whether the record that the waiting one names in its row still locks anything.
+static bool names_a_blocker(const struct parking *p, const struct lock_owner *x)
 {
-    const struct holder *named = record_locks_find(&p->holds, x->waits_for);
+    const struct lock_owner *named = record_locks_find(&p->locks, x->waits_for);
 
-    return named != NULL && named->holding;
+    return named != NULL && named->is_blocking;
 }
 
-static bool needs_review(const struct parking *p, const struct holder *x)
+static bool needs_review(const struct parking *p, const struct lock_owner *x)
 {
-    struct request q = request_of(x);
+    struct lock_request q = request_of(x);
 
     if (x->state != PARKED_SEQUENCE)
         return x->state == PARKED_SKIPPED;
-    return !names_a_holder(p, x) || !record_locks_block(&p->holds, &q);
+    return !names_a_blocker(p, x) || !record_locks_block(&p->locks, &q);
 }
 
 static void load_row(struct parking *p, const struct parked_row *row)
@@ -177,7 +137,7 @@ static void load_row(struct parking *p, const struct parked_row *row)
     }
     p->has_commands = p->has_commands || bytes_eq_str(row->entry, COMMANDS_ENTRY);
     tally(p, row->state, 1);
-    tracer_retain(&p->tracer, record_locks_add(&p->holds, row, is_holding(p, row)));
+    tracer_retain(&p->tracer, record_locks_add(&p->locks, row, blocks_others(p, row)));
 }
 
 struct loading {
@@ -205,8 +165,8 @@ int parking_load(struct parking *p, struct err *e)
 {
     int rc;
 
-    record_locks_deinit(&p->holds);
-    record_locks_init(&p->holds);
+    record_locks_deinit(&p->locks);
+    record_locks_init(&p->locks);
     tracer_retain_all(&p->tracer);
     parking_drop_written(p);
     p->dirty = true;
@@ -218,19 +178,20 @@ int parking_load(struct parking *p, struct err *e)
     memset(p->in_state, 0, sizeof p->in_state);
     failed_requests_clear(&p->requests);
     rc = p->store->ops->park_keys(p->store, load_keys, &(struct loading){p, e}, e);
-    for (struct holder *x = p->holds.first; x != NULL; x = x->next)
+    for (struct lock_owner *x = p->locks.first; x != NULL; x = x->next)
         if (needs_review(p, x))
-            record_locks_wake(&p->holds, x);
+            record_locks_wake(&p->locks, x);
         else
-            record_locks_sleep(&p->holds, x);
-    p->review = record_locks_first_awake(&p->holds) != NULL;
+            record_locks_sleep(&p->locks, x);
+    p->review = record_locks_first_awake(&p->locks) != NULL;
     tracer_enable(&p->tracer, parking_is_active(p));
     return rc < 0 ? rc : 0;
 }
 
 int parking_reload_row(struct parking *p, int64_t id, struct err *e)
 {
-    struct holder *x = fail_switch("actions_reload_all") ? NULL : record_locks_find(&p->holds, id);
+    struct lock_owner *x =
+        fail_switch("actions_reload_all") ? NULL : record_locks_find(&p->locks, id);
     struct parked_row row;
     struct arena a = {0};
     int rc = x != NULL ? p->store->ops->park_get(p->store, id, &a, &row, e) : 0;
@@ -242,11 +203,11 @@ int parking_reload_row(struct parking *p, int64_t id, struct err *e)
     x->state = rc == 1 ? row.state : PARKED_SKIPPED;
     tally(p, x->state, 1);
     if (x->state == PARKED_SKIPPED && x->encoded.n == 0) // no step has to clear stored locks
-        record_locks_remove(&p->holds, x);
+        record_locks_remove(&p->locks, x);
     else if (x->state == PARKED_SKIPPED)
-        record_locks_release(&p->holds, x);
+        record_locks_release(&p->locks, x);
     parking_drop_written(p);
-    p->review |= record_locks_first_awake(&p->holds) != NULL;
+    p->review |= record_locks_first_awake(&p->locks) != NULL;
     tracer_enable(&p->tracer, parking_is_active(p));
     return 0;
 }
@@ -302,11 +263,11 @@ static bool misses_row(const struct touch *was, struct touch now)
 }
 
 // An entity that is listed already keeps the watermark at which the record first reached it.
-static void merge_touch(struct touches *all, const struct touch *t, bool holding)
+static void merge_touch(struct touches *all, const struct touch *t, bool is_blocking)
 {
     size_t i = 0;
 
-    if (!holding && !(t->modes & TOUCH_ABSENT))
+    if (!is_blocking && !(t->modes & TOUCH_ABSENT))
         return;
     while (i < all->n && all->items[i].entity != t->entity)
         i++;
@@ -314,16 +275,17 @@ static void merge_touch(struct touches *all, const struct touch *t, bool holding
         all->items[i].modes = misses_row(&all->items[i], *t)
                                   ? all->items[i].modes | (t->modes & (TOUCH_ORDER | TOUCH_ADD))
                                   : t->modes;
-    else if (all->n < HOLDS_MAX)
+    else if (all->n < RECORD_LOCKS_MAX)
         ARRAY_PUSH(all->items, all->n, all->cap, *t);
 }
 
-// A record must store the lock that it waits for, or it would be run again at once (invariant 4).
+// A record must store the lock that it waits for, or it would be run again at once (invariant 6).
 static bool takes_lock(const struct parking *p, struct touch *t)
 {
-    struct request q = {.touches = &(struct touches){t, 1, 1}, .rank = parking_request(p).rank};
+    struct lock_request q = {.touches = &(struct touches){t, 1, 1},
+                             .rank = parking_request(p).rank};
 
-    return t->lock == LOCK_TAKEN || record_locks_block(&p->holds, &q);
+    return t->lock == LOCK_TAKEN || record_locks_block(&p->locks, &q);
 }
 
 // Tests whether a stored lock is one that the job no longer takes, as after a change of edition.
@@ -338,16 +300,16 @@ static bool is_exempt_now(const struct parking *p, const struct touch *stored)
     return false;
 }
 
-// Fills the row's holds with those that it had as `was`, which may be NULL, and the traced ones.
-static void set_holds(struct parking *p, struct parked_row *row, const struct holder *was)
+// Fills the row's locks with those that it had as `was`, which may be NULL, and the traced ones.
+static void set_locks(struct parking *p, struct parked_row *row, const struct lock_owner *was)
 {
     int64_t rank = parking_request(p).rank.major;
-    bool holding = is_holding(p, row);
+    bool is_blocking = blocks_others(p, row);
 
     p->merged.n = 0;
     for (size_t i = 0; was != NULL && i < was->touches.n; i++)
         if (!is_exempt_now(p, &was->touches.items[i]))
-            merge_touch(&p->merged, &was->touches.items[i], holding);
+            merge_touch(&p->merged, &was->touches.items[i], is_blocking);
     for (size_t i = 0; i < p->tracer.touches.n; i++) {
         struct touch t = p->tracer.touches.items[i];
         bool locks = takes_lock(p, &t);
@@ -355,23 +317,23 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
         if (!locks) // remember a missing row, so that the record which creates it may pass
             t = (struct touch){.entity = t.entity,
                                .modes = t.modes & (TOUCH_ABSENT | TOUCH_NEEDED)};
-        merge_touch(&p->merged, &t, holding && locks);
+        merge_touch(&p->merged, &t, is_blocking && locks);
     }
-    if (p->keep.method != KEEP_NOT && holding)
+    if (p->keep.method != KEEP_NOT && is_blocking)
         record_locks_unite(&p->merged, p->keep.locks);
-    else if (was == NULL && rank == RANK_LAST.major && holding &&
+    else if (was == NULL && rank == RANK_LAST.major && is_blocking &&
              parking_is_complete(p, &p->merged))
         merge_touch(&p->merged, &COMPLETE_MARK, true);
     buf_clear(&p->encoded);
     record_locks_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
                         &p->encoded);
-    row->holds = p->encoded.n > 0 ? buf_bytes(&p->encoded) : BYTES_NULL;
+    row->locks = p->encoded.n > 0 ? buf_bytes(&p->encoded) : BYTES_NULL;
 }
 
 void parking_find_blocker(struct parking *p)
 {
-    struct request q = parking_request(p);
-    const struct holder *blocker = record_locks_blocker(&p->holds, &q);
+    struct lock_request q = parking_request(p);
+    const struct lock_owner *blocker = record_locks_blocker(&p->locks, &q);
 
     p->blocker = blocker != NULL && !p->mirrors ? blocker->rank.id : 0;
 }
@@ -389,8 +351,8 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
     return true;
 }
 
-// What a muted item has emitted must publish nothing when it is retried either.
-static int spend_if_muted(struct parking *p, int64_t id, struct err *e)
+// What a suppressed item has emitted must publish nothing when it is retried either.
+static int mark_if_suppressed(struct parking *p, int64_t id, struct err *e)
 {
     struct pending_scope scope = p->run->pending->scope;
 
@@ -407,7 +369,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     struct blame b;
     int rc = parking_is_active(p) ? 0 : forget_writes(p, e);
 
-    ASSERT(class != 0 && class_of(class) == class);
+    ASSERT(class != 0 && class_of(class) == class); // invariant 1
     fill_record(&row, rec, p->now);
     bool sheds = !v.stop && request_must_not_wait(p, &row);
     if (sheds && rc == 0)
@@ -422,17 +384,17 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
         row.tries = 1;
         row.next_at = row.state == PARKED_RETRY ? p->now + v.wait_ms : 0;
     }
-    set_holds(p, &row, NULL);
+    set_locks(p, &row, NULL);
     rc = p->store->ops->park_add(p->store, &row, e);
     if (rc == 0)
-        rc = spend_if_muted(p, row.id, e);
+        rc = mark_if_suppressed(p, row.id, e);
     if (rc == 0)
         rc = kept_records_journal(p, row.id, e);
     if (rc != 0)
         return rc;
     load_row(p, &row);
     tracer_enable(&p->tracer, parking_is_active(p));
-    DEBUG_ASSERT(parking_is_sound(p));
+    ASSERT(parking_is_sound(p)); // invariants 3 and 4
     p->last_id = row.id;
     if (row.tries == 0)
         return row.state == PARKED_SEQUENCE ? 1 : republish_excuse_letter(p->run, &row, e);
@@ -491,15 +453,15 @@ struct worst_blocker parking_worst_blocker(struct parking *p)
     if (p->in_state[PARKED_SEQUENCE] == 0)
         return (struct worst_blocker){0};
     if (!p->worst.is_known)
-        p->worst.id = record_locks_worst_blocker(&p->holds, &p->worst.keys);
+        p->worst.id = record_locks_worst_blocker(&p->locks, &p->worst.keys);
     p->worst.is_known = true;
     return p->worst;
 }
 
 // --- retries ---
 
-// A person had it tried again: only what is spent, or is never tried by itself, can have been final
-// before.
+// A person had it tried again: only a record that has used up its retries, or has none, can have
+// been final before.
 static bool was_final(const struct parking *p, const struct parked_row *row)
 {
     if (row->tries == 0 && row->state == PARKED_RETRY) // it was kept, and has never failed
@@ -532,7 +494,7 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
         if (parked_is_failed_request(row, p->plan->edition))
             row->next_at = now;
     }
-    set_holds(p, row, p->tracer.past);
+    set_locks(p, row, p->tracer.past);
     rc = p->store->ops->park_update(p->store, row, e);
     load_row(p, row);
     if (rc == 0)
@@ -543,14 +505,14 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     return rc;
 }
 
-// Runs the row's record, and deletes the row or adds a new holder for it.
+// Runs the row's record, and deletes the row or adds a new lock owner for it.
 static int try_row(struct parking *p, struct parked_row *row, const struct parking_again *again,
                    struct err *e)
 {
     struct err why = {0};
     struct store *s = p->store;
-    int64_t spent = 0, overwrite = 0;
-    int rc = s->ops->number_get(s, NUMBER(PUBLISHED, .a = row->id), &spent, e);
+    int64_t published = 0, overwrite = 0;
+    int rc = s->ops->number_get(s, NUMBER(PUBLISHED, .a = row->id), &published, e);
 
     if (rc >= 0)
         rc = s->ops->number_get(s, NUMBER(MAY_OVERWRITE, .a = row->id), &overwrite, e);
@@ -562,7 +524,7 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     p->overtaken = false;
     p->blocker = 0;
     p->may_overwrite = overwrite != 0 || bytes_eq_str(row->entry, COMMANDS_ENTRY);
-    p->run->out.spent = (spent & PUBLISHED_OUTPUTS) != 0;
+    p->run->out.spent = (published & PUBLISHED_OUTPUTS) != 0;
     if (p->run->out.spent)
         pending_log_begin_retry(p->run);
     why.code = rc = again->rerun(again->arg, row, &why);
@@ -575,24 +537,24 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     tally(p, row->state, -1);
     if (rc == 0)
         return p->store->ops->park_remove(p->store, row->id, e);
-    return failed_again(p, row, was_final(p, row) || (spent & PUBLISHED_DEAD_LETTER), again->now,
-                        &why, e);
+    return failed_again(p, row, was_final(p, row) || (published & PUBLISHED_DEAD_LETTER),
+                        again->now, &why, e);
 }
 
-// Lets go of the holder's entities, handles what was deferred for it, and frees it.
-static int release(struct parking *p, struct holder *x, struct err *e)
+// Releases the record's locks, handles what was deferred for it, and frees it.
+static int release(struct parking *p, struct lock_owner *x, struct err *e)
 {
     int rc;
 
-    record_locks_release(&p->holds, x);
+    record_locks_release(&p->locks, x);
     rc = tracer_resume(&p->tracer, x, e);
-    record_locks_remove(&p->holds, x);
+    record_locks_remove(&p->locks, x);
     tracer_enable(&p->tracer, parking_is_active(p));
-    DEBUG_ASSERT(rc != 0 || parking_is_sound(p));
+    ASSERT(rc != 0 || parking_is_sound(p)); // invariants 3 and 4
     return rc == 0 && !parking_is_active(p) ? forget_writes(p, e) : rc;
 }
 
-static int run_holder(struct parking *p, struct holder *x, struct parked_row *row,
+static int run_parked(struct parking *p, struct lock_owner *x, struct parked_row *row,
                       const struct parking_again *again, struct err *e)
 {
     int outdated = parking_is_outdated(p, x, e), rc;
@@ -612,38 +574,38 @@ static int run_holder(struct parking *p, struct holder *x, struct parked_row *ro
 }
 
 // Runs a waiting record if it may run, and returns 1 then. Otherwise its row names a new blocker.
-static int review_waiting(struct parking *p, struct holder *x, const struct parking_again *again,
-                          struct err *e)
+static int review_waiting(struct parking *p, struct lock_owner *x,
+                          const struct parking_again *again, struct err *e)
 {
-    struct request q = request_of(x);
-    const struct holder *blocker = record_locks_blocker(&p->holds, &q);
+    struct lock_request q = request_of(x);
+    const struct lock_owner *blocker = record_locks_blocker(&p->locks, &q);
     struct parked_row row;
     struct arena a;
     int rc;
 
     arena_init(&a);
     rc = p->store->ops->park_get(p->store, x->rank.id, &a, &row, e);
-    ASSERT(rc != 0);
+    ASSERT(rc != 0); // invariant 3
     if (rc == 1 && blocker != NULL) {
         row.waits_for = x->waits_for = blocker->rank.id;
         p->worst.is_known = false;
         rc = p->store->ops->park_update(p->store, &row, e);
     } else if (rc == 1) {
-        rc = run_holder(p, x, &row, again, e);
+        rc = run_parked(p, x, &row, again, e);
     }
     arena_deinit(&a);
     return rc < 0 ? rc : blocker == NULL;
 }
 
-// Goes through the awake holders in their order, up to the rank `until`. That ends, because a
+// Goes through the awake records in their order, up to the rank `until`. That ends, because a
 // record only wakes later ones.
 static int review(struct parking *p, struct rank until, const struct parking_again *again,
                   struct err *e)
 {
-    struct holder *x;
+    struct lock_owner *x;
     int rc = 0;
 
-    while (rc >= 0 && (x = record_locks_first_awake(&p->holds)) != NULL &&
+    while (rc >= 0 && (x = record_locks_first_awake(&p->locks)) != NULL &&
            rank_is_before(x->rank, until)) {
         if (!needs_review(p, x))
             rc = 0;
@@ -655,9 +617,9 @@ static int review(struct parking *p, struct rank until, const struct parking_aga
         if (rc == 1)
             rc = release(p, x, e);
         else if (rc == 0)
-            record_locks_sleep(&p->holds, x);
+            record_locks_sleep(&p->locks, x);
     }
-    p->review = record_locks_first_awake(&p->holds) != NULL;
+    p->review = record_locks_first_awake(&p->locks) != NULL;
     return rc;
 }
 
@@ -685,17 +647,17 @@ static int first_due(struct parking *p, int64_t now, struct arena *a, struct par
 int parking_retry(struct parking *p, const struct parking_again *again, struct err *e)
 {
     struct parked_row row;
-    struct holder *x;
+    struct lock_owner *x;
     struct arena a;
     int rc;
 
     arena_init(&a);
     while ((rc = first_due(p, again->now, &a, &row, e)) == 1) {
-        x = record_locks_find(&p->holds, row.id);
-        ASSERT(x != NULL);
+        x = record_locks_find(&p->locks, row.id);
+        ASSERT(x != NULL); // invariant 3
         rc = review(p, x->rank, again, e);
         if (rc == 0)
-            rc = run_holder(p, x, &row, again, e);
+            rc = run_parked(p, x, &row, again, e);
         if (rc == 0)
             rc = release(p, x, e);
         if (rc != 0)
@@ -716,11 +678,11 @@ struct newer {
     uint64_t row;
 };
 
-// Gives the holder the mark that lets newer versions of its row pass.
-static int let_pass(struct parking *p, struct holder *x, struct parked_row *row, uint64_t name,
+// Gives the record the mark that lets newer versions of its row pass.
+static int let_pass(struct parking *p, struct lock_owner *x, struct parked_row *row, uint64_t name,
                     struct err *e)
 {
-    if (holder_is_bypassed(x))
+    if (lock_owner_is_bypassed(x))
         return 0;
     p->merged.n = 0;
     ARRAY_PUSH(p->merged.items, p->merged.n, p->merged.cap, record_locks_bypass_mark(name));
@@ -728,9 +690,9 @@ static int let_pass(struct parking *p, struct holder *x, struct parked_row *row,
         merge_touch(&p->merged, &x->touches.items[i], true);
     buf_clear(&p->encoded);
     record_locks_encode(x->rank.major != 2 * row->id ? x->rank.major : 0, &p->merged, &p->encoded);
-    row->holds = buf_bytes(&p->encoded);
-    (void)record_locks_add(&p->holds, row, is_holding(p, row));
-    record_locks_remove(&p->holds, x);
+    row->locks = buf_bytes(&p->encoded);
+    (void)record_locks_add(&p->locks, row, blocks_others(p, row));
+    record_locks_remove(&p->locks, x);
     p->review = true;
     return p->store->ops->park_update(p->store, row, e);
 }
@@ -746,7 +708,7 @@ static bool belongs_in_history(const struct parking *p, const struct plan_node *
     return !same_time && plan_feeds_history(p->plan, source);
 }
 
-static int supersede(struct parking *p, struct holder *x, const struct newer *newer,
+static int supersede(struct parking *p, struct lock_owner *x, const struct newer *newer,
                      struct arena *a, struct err *e)
 {
     const struct parking_record *by = newer->record;
@@ -762,7 +724,7 @@ static int supersede(struct parking *p, struct holder *x, const struct newer *ne
     row.reason = bytes_str(arena_printf(a, "overtaken: %.*s:%d@%lld is a newer version of its row",
                                         BYTES_FMT(by->topic), (int)by->partition,
                                         (long long)by->record->offset));
-    record_locks_release(&p->holds, x);
+    record_locks_release(&p->locks, x);
     p->review = true;
     return p->store->ops->park_update(p->store, &row, e);
 }
@@ -770,12 +732,12 @@ static int supersede(struct parking *p, struct holder *x, const struct newer *ne
 int parking_supersede(struct parking *p, const struct plan_node *source,
                       const struct parking_record *rec, uint64_t row, struct err *e)
 {
-    struct holder *x;
+    struct lock_owner *x;
     struct arena a;
     int rc = 0;
 
     arena_init(&a);
-    for (int64_t id = 0; rc == 0 && (x = record_locks_next_failed(&p->holds, row, id)) != NULL;) {
+    for (int64_t id = 0; rc == 0 && (x = record_locks_next_failed(&p->locks, row, id)) != NULL;) {
         id = x->rank.id;
         rc = supersede(p, x, &(struct newer){source, rec, row}, &a, e);
     }

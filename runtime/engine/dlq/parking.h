@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Records that failed: what becomes of them, and who waits behind them. Essay in parking.c.
-#ifndef LEAT_ENGINE_ERRORS_PARKING_H
-#define LEAT_ENGINE_ERRORS_PARKING_H
+// The dead-letter queue of a running job: parks, blocks and retries records. See jobs/dlq/dlq.h.
+#ifndef LEAT_ENGINE_DLQ_PARKING_H
+#define LEAT_ENGINE_DLQ_PARKING_H
 
 #include "runtime/engine/entities/failed_requests.h"
 #include "runtime/engine/deploy/kept_records.h"
@@ -19,8 +19,8 @@ struct parking {
     const struct plan *plan;
     struct store *store;
     struct run *run;
-    struct holds holds;
-    struct failed_requests requests; // parked rows that have no holder, and are in no count below
+    struct lock_table locks;
+    struct failed_requests requests; // parked rows with no lock owner, in no count below
     struct tracer tracer;
     struct keep keep;   // whether and how the running record is kept parked
     bool mirrors;       // no record is blocked, and kept ones have their ids (job_mode.mirrors)
@@ -36,9 +36,9 @@ struct parking {
     int64_t count;           // how many records are parked
     int64_t last_id;         // the row that parking_add has made last
     int64_t next_at;         // when the earliest retry is due; INT64_MAX: there is none
-    bool has_commands;       // a command has had a holder since the last load
+    bool has_commands;       // a command has had a lock owner since the last load
     bool dirty;              // next_at has to be asked again
-    bool review;             // some holder is gone, so holds.awake has to be looked at
+    bool review;             // a lock owner is gone, so locks.awake has to be reviewed
     struct worst_blocker worst;
     // How many records are parked in each state. Overtaken ones count as final.
     int64_t in_state[PARKED_SKIPPED];
@@ -61,7 +61,7 @@ void parking_deinit(struct parking *p);
 struct worst_blocker parking_worst_blocker(struct parking *p);
 // Follows a retry, edit or skip of a row. Returns 1 if that needs parking_load instead.
 int parking_reload_row(struct parking *p, int64_t id, struct err *e) LEAT_CHECKED;
-// Reads which entities are held. Needs no step.
+// Reads the lock table. Needs no step.
 int parking_load(struct parking *p, struct err *e) LEAT_CHECKED;
 
 // Tests whether the running record is parked although it has not failed.
@@ -74,19 +74,19 @@ static inline bool parking_keeps(const struct parking *p)
 // Tests whether records are traced. If so, call parking_begin before each one enters the plan.
 static inline bool parking_is_active(const struct parking *p)
 {
-    return p->holds.first != NULL;
+    return p->locks.first != NULL;
 }
 
 // Announces a record, with the entity of its own key (record_locks_own).
 static inline void parking_begin(struct parking *p, uint64_t own)
 {
     p->own = own;
-    p->tracer.is_own_held = record_locks_have(&p->holds, own);
+    p->tracer.is_own_locked = record_locks_have(&p->locks, own);
     tracer_begin(&p->tracer);
 }
 
 // Sets parking.blocker for the record that has just failed or was not admitted. A failure does not
-// count if the record had come to a held entity: it has seen a state that lacks an earlier record.
+// count if the record had reached a locked entity: it saw a state that lacks an earlier record.
 void parking_find_blocker(struct parking *p);
 // Parks that record, after a probe.
 // Returns 1 if it only waits for an earlier record. The caller deals with park = "stop" before.
@@ -114,12 +114,12 @@ int parking_release(struct parking *p, const struct parking_again *again,
 // --- dlq_conflict_check.c ---
 
 // Describes the record that has been traced last.
-struct request parking_request(const struct parking *p);
+struct lock_request parking_request(const struct parking *p);
 // The tracer's `admit` and `admitted`.
 int parking_admit(struct tracer *t, struct err *e) LEAT_CHECKED;
 int parking_admitted(struct tracer *t, struct err *e) LEAT_CHECKED;
-// Returns 1 if the holder is a version of a changelog's row, and a newer one has been applied.
-int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e) LEAT_CHECKED;
+// Returns 1 if the record is a version of a changelog's row, and a newer one has been applied.
+int parking_is_outdated(struct parking *p, const struct lock_owner *x, struct err *e) LEAT_CHECKED;
 // Looks for a write that is later than the retried record. Returns an enum later_write or an error.
 enum later_write { LATER_NONE, LATER_FOUND, LATER_POSSIBLE };
 int parking_find_write(struct tracer *t, struct entity_write w, struct err *e) LEAT_CHECKED;

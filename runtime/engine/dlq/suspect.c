@@ -185,7 +185,7 @@ int suspect_count(struct suspect *s, struct job *j, int64_t now, struct err *e)
     rc = s->ahead ? 0 : count(s, j, now, e);
     s->ahead = s->ahead || rc == 0;
     s->alone = rc == 0;
-    DEBUG_ASSERT(suspect_is_sound(s));
+    ASSERT(suspect_is_sound(s)); // invariant 10 of jobs/dlq/dlq.h
     return rc;
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A record that was running when the process ended. Essay in suspect.c.
-#ifndef LEAT_ENGINE_ERRORS_SUSPECT_H
-#define LEAT_ENGINE_ERRORS_SUSPECT_H
+#ifndef LEAT_ENGINE_DLQ_SUSPECT_H
+#define LEAT_ENGINE_DLQ_SUSPECT_H
 
 #include <pthread.h>
 

@@ -16,7 +16,7 @@
 // row needs a stored sender; for the others it is derived when they are read.
 //
 // Without RULE_FAILED_REQUESTS, every row is treated as `produced`.
-// The exempt rows are listed here instead of having a holder, so they cause no tracing either.
+// The exempt rows are listed here instead of in the lock table, so they cause no tracing either.
 #ifndef LEAT_ENGINE_ENTITIES_FAILED_REQUESTS_H
 #define LEAT_ENGINE_ENTITIES_FAILED_REQUESTS_H
 

@@ -742,7 +742,7 @@ static bool may_have_unindexed(struct job *j, int node, struct bytes id)
 
     return !j->ready || !x->caught_up || x->progress.sequence > x->progress.end ||
            (parking_is_active(p) &&
-            record_locks_have(&p->holds, tracer_entity(&p->tracer, &j->plan->nodes[node], &key)));
+            record_locks_have(&p->locks, tracer_entity(&p->tracer, &j->plan->nodes[node], &key)));
 }
 
 int job_entity_events(struct job *j, struct event_page *page, struct err *e)

@@ -182,15 +182,15 @@ static void note_results(struct dry_run *d, const struct run *r)
 // Reports which parked record would block the dry run's record.
 static void note_holder(const struct parking *p, struct dry_run *d)
 {
-    struct request q = parking_request(p);
-    const struct holder *x = record_locks_blocker(&p->holds, &q), *before;
+    struct lock_request q = parking_request(p);
+    const struct lock_owner *x = record_locks_blocker(&p->locks, &q), *before;
 
     while (x != NULL && x->state == PARKED_SEQUENCE &&
-           (before = record_locks_find(&p->holds, x->waits_for)) != NULL && before->holding &&
+           (before = record_locks_find(&p->locks, x->waits_for)) != NULL && before->is_blocking &&
            rank_is_before(before->rank, x->rank))
         x = before;
     if (x != NULL)
-        d->held_by = x->rank.id;
+        d->blocked_by = x->rank.id;
 }
 
 static int admit_always(struct tracer *t, struct err *e)

@@ -44,7 +44,7 @@ struct dry_run {
     int64_t now;
 
     struct dry_node *nodes; // the observations at each plan node
-    int64_t held_by;        // the id of the parked record that locks the key; 0: none
+    int64_t blocked_by;     // the id of the parked record that locks the key; 0: none
     int64_t time;           // the record's event time; INT64_MIN: it could not be read
     int64_t tables_time;    // the watermark against which table rows expire
 };

@@ -68,7 +68,7 @@ void lock_policy_compare(struct lock_policy *p, struct touches *first, const str
         p->numbered |= x->table_bit;
 }
 
-void lock_policy_hold_repeated(const struct lock_policy *p, struct touches *all)
+void lock_policy_take_repeated(const struct lock_policy *p, struct touches *all)
 {
     for (size_t i = 0; i < all->n; i++) {
         struct touch *x = &all->items[i];
@@ -82,7 +82,7 @@ void lock_policy_hold_repeated(const struct lock_policy *p, struct touches *all)
 
 void lock_policy_settle(const struct lock_policy *p, struct touches *all)
 {
-    uint64_t drawn[HOLDS_MAX];
+    uint64_t drawn[RECORD_LOCKS_MAX];
     size_t n = 0;
 
     for (size_t i = 0; p->n_draws > 0 && i < all->n && n < ARRAY_LEN(drawn); i++)

@@ -4,7 +4,7 @@
 //
 //   a key with TOUCH_STRICT                    LOCK_TAKEN
 //   any other, without RULE_ROW_HOLDS          LOCK_NONE
-//   a constant key, unless the job holds them  LOCK_NONE
+//   a constant key, unless the job locks them  LOCK_NONE
 //   a key that may be drawn from a counter     LOCK_AWAITED
 //   any other                                  LOCK_TAKEN
 //
@@ -45,7 +45,7 @@ struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use
 // Compares a touch of a probe's second run with those of the first.
 void lock_policy_compare(struct lock_policy *p, struct touches *first, const struct touch *x);
 // Locks the keys that both runs have used, once the second is known to have drawn other numbers.
-void lock_policy_hold_repeated(const struct lock_policy *p, struct touches *all);
+void lock_policy_take_repeated(const struct lock_policy *p, struct touches *all);
 // Weakens the locks on keys that the record, which has ended, has also given to a new row.
 void lock_policy_settle(const struct lock_policy *p, struct touches *all);
 

@@ -16,7 +16,7 @@ static struct operator *operator_of(const struct tracer *t, const struct touch *
     return NULL;
 }
 
-void tracer_retain(struct tracer *t, const struct holder *x)
+void tracer_retain(struct tracer *t, const struct lock_owner *x)
 {
     for (size_t i = 0; i < x->touches.n; i++) {
         const struct touch *touch = &x->touches.items[i];
@@ -36,13 +36,13 @@ void tracer_retain(struct tracer *t, const struct holder *x)
 
 void tracer_retain_all(struct tracer *t)
 {
-    const struct holder *x = NULL; // the walk is needless unless an operator has retained state
+    const struct lock_owner *x = NULL; // the walk is needless unless an operator has retained state
     for (int i = 0; i < t->run->plan->n_nodes; i++) {
         struct operator *o = t->run->ops[i];
 
-        x = o->has_parked || o->capped ? t->holds->first : x;
+        x = o->has_parked || o->capped ? t->locks->first : x;
         if (o->capped)
-            operator_overdue(o); // the operator's watermark was held back, and may advance now
+            operator_overdue(o); // the operator's watermark was delayed, and may advance now
         o->has_parked = o->capped = false;
     }
     for (; x != NULL; x = x->next)
@@ -67,12 +67,12 @@ static int resume_one(struct tracer *t, const struct touch *x, struct err *e)
     return class_of(rc) != 0 ? 0 : rc; // ignore a key that the operator rejects
 }
 
-int tracer_resume(struct tracer *t, const struct holder *x, struct err *e)
+int tracer_resume(struct tracer *t, const struct lock_owner *x, struct err *e)
 {
     bool any = false;
     int rc = 0;
 
-    ASSERT(x->n_holds == 0 && t->past == NULL);
+    ASSERT(x->n_locks == 0 && t->past == NULL); // invariant 7 of jobs/dlq/dlq.h
     for (size_t i = 0; i < x->touches.n && rc == 0; i++)
         if (x->touches.items[i].op != 0) {
             any = true;

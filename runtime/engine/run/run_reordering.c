@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A parked record holds only the keys that its probe has found (run_trace.c). It can be passed on
+// A parked record locks only the keys that its probe has found (run_trace.c). It can be passed on
 // any other key, such as one that is computed from the state that blocks it. If its retry would
 // overwrite newer data, dlq_conflict_check.c refuses it. Otherwise it is applied, which loses
 // nothing, and it is reported here if
@@ -150,7 +150,7 @@ static int64_t due_at(const struct tracer *t)
 }
 
 // Watches a row that postponed work uses. A probe runs no timer function, so the parked record may
-// not have held the row. The work also runs before the blocked records that do not postpone it.
+// not have locked the row. The work also runs before the blocked records that do not postpone it.
 static void watch_postponed(struct tracer *t, const struct touch *x, bool only_reads,
                             const struct plan_node *n)
 {
@@ -158,7 +158,7 @@ static void watch_postponed(struct tracer *t, const struct touch *x, bool only_r
                                 .watched = only_reads ? UINT64_MAX : x->overwritten,
                                 .node = n,
                                 .is_row = true,
-                                .passes_parked = record_locks_may_precede(t->holds, x, due_at(t))});
+                                .passes_parked = record_locks_may_precede(t->locks, x, due_at(t))});
 }
 
 // Tests whether the running node only looks up a table that another source fills. A retry is meant
@@ -265,8 +265,8 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
         const struct watch *x = &t->watches.items[i];
         struct entity_write later = {x->entity, x->watched, rank, x->has_own_note};
 
-        // The keys that postponed work reaches are held, or their watermark is, or the plan has a
-        // warning.
+        // The keys that postponed work reaches are locked, their watermark is delayed, or the plan
+        // has a warning.
         if (t->releasing && !x->is_row)
             continue;
         int rc = x->watched == 0 ? 0 : parking_find_write(t, later, e);

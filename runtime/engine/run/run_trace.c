@@ -12,7 +12,7 @@
 // A probe reruns a failed record to find the keys and rows that it must lock. In a probe a failing
 // expression is null and a failing operator passes its input on, so the record still reaches every
 // key that does not depend on the failure. A probe also follows the paths on which timers, windows
-// and buffers will emit later, and holds back the watermark of an operator that they reach with an
+// and buffers will emit later, and delays the watermark of an operator that they reach with an
 // unknown key. A wrong guess blocks other records needlessly; a missed key or row is protected by
 // dlq_conflict_check.c, or reported by run_reordering.c.
 #include "runtime/engine/run/run_trace.h"
@@ -179,10 +179,10 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
     // Of two entries for one entity, a parked record would keep only the modes of the last.
-    for (size_t i = 0; x == NULL && t->run->probe != 0 && i < all->n && i < HOLDS_MAX; i++)
+    for (size_t i = 0; x == NULL && t->run->probe != 0 && i < all->n && i < RECORD_LOCKS_MAX; i++)
         x = all->items[i].entity == entity ? &all->items[i] : NULL;
     if (x == NULL) {
-        // A guessed key may be a drawn number, so it is held only if the next draw repeats it.
+        // A guessed key may be a drawn number, so it is locked only if the next draw repeats it.
         if ((t->run->probe & PROBE_GUESS) && decided.maybe_drawn != 0 && !t->derived)
             decided.lock = LOCK_AWAITED;
         ARRAY_PUSH(all->items, all->n, all->cap, decided);
@@ -208,10 +208,10 @@ static bool is_unsure(const struct tracer *t, struct touch *x)
     if (t->run->probe == 0 || x == NULL)
         return false;
 
-    struct request q = {.touches = &(struct touches){.items = x, .n = 1},
-                        .rank = t->past != NULL ? t->past->rank : RANK_LAST};
+    struct lock_request q = {.touches = &(struct touches){.items = x, .n = 1},
+                             .rank = t->past != NULL ? t->past->rank : RANK_LAST};
 
-    return record_locks_block(t->holds, &q);
+    return record_locks_block(t->locks, &q);
 }
 
 // Tests whether every intermediate row of the table becomes an event, so that adds do not commute.
@@ -243,7 +243,7 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
                  lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
         t->may_lack_keys |= row->has_bad_key;
         tables->needs_outcome =
-            row->is_buffered && x != NULL && record_locks_want(t->holds, x->entity);
+            row->is_buffered && x != NULL && record_locks_want(t->locks, x->entity);
         if (x != NULL)
             reordering_watch_row(t, x, row);
         if (!is_unsure(t, x))
@@ -330,7 +330,7 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
         note_deferral(t, x, o, key);
 }
 
-// A key is also held as it is spelt, since records that an older release parked hold only that.
+// A key is also locked as it is spelt, since records that an older release parked lock only that.
 void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 {
     struct tracer *t = o->run->tracer;
@@ -346,7 +346,7 @@ void operator_touch(struct operator *o, const struct value *key, unsigned modes)
         touch_key(t, o, &stored, modes);
 }
 
-// Holds back the operator's watermark for all keys, when the affected key cannot be known yet.
+// Delays the operator's watermark for all keys, when the affected key cannot be known yet.
 static void note_cap(struct tracer *t, const struct operator *o)
 {
     struct touch *x = note(t, scope_of(t, o->node), TOUCH_DEFERS, 0,
@@ -391,12 +391,12 @@ bool operator_defers(struct operator *o, const struct value *key, int64_t due, i
 
     if (t == NULL)
         return false;
-    if (record_locks_defer(t->holds, tracer_entity(t, o->node, key), due, end))
+    if (record_locks_defer(t->locks, tracer_entity(t, o->node, key), due, end))
         return true;
     arena_init(&a);
 
     bool defers = find_stored_key(t, o, key, &a, &stored) &&
-                  record_locks_defer(t->holds, tracer_entity(t, o->node, &stored), due, end);
+                  record_locks_defer(t->locks, tracer_entity(t, o->node, &stored), due, end);
 
     arena_deinit(&a);
     return defers;
@@ -435,7 +435,7 @@ static bool exceeds_paths(struct tracer *t, const struct plan_node *n)
     return true;
 }
 
-// A rejected record without a key postpones nothing, so it must not hold back a later watermark.
+// A rejected record without a key postpones nothing, so it must not delay a later watermark.
 static bool postpones_nothing(struct tracer *t, const struct value *k)
 {
     unsigned how = t->run->probe & (PROBE_REJECTED | PROBE_LATER);
@@ -566,7 +566,7 @@ void tracer_begin(struct tracer *t)
     t->watches.n = 0;
     t->derived = false;
     t->counters = NULL;
-    t->tables.expects_rollback = t->run->probe != 0 || t->past != NULL || t->is_own_held;
+    t->tables.expects_rollback = t->run->probe != 0 || t->past != NULL || t->is_own_locked;
     t->may_lack_keys = t->run->probe != PROBE_ON || t->run->watches;
     lock_policy_begin(&t->policy);
     if (t->run->probe & PROBE_GUESS) // it adds to the touches of the first probe
@@ -595,7 +595,7 @@ static int draw_again(struct tracer *t, struct event ev, struct err *e)
     if (rc == 1 && (rc = run_reenter(r, t->entry, &ev, e)) == 0)
         rc = read_counters(t, e);
     if (rc == 1)
-        lock_policy_hold_repeated(&t->policy, &t->touches);
+        lock_policy_take_repeated(&t->policy, &t->touches);
     return rc < 0 ? rc : 0;
 }
 
@@ -638,9 +638,10 @@ int tracer_eval(struct tracer *t, const struct plan_expr *x, const struct expr_e
 
 // --- for parked records ---
 
-void tracer_init(struct tracer *t, const struct plan *p, struct run *r, const struct holds *h)
+void tracer_init(struct tracer *t, const struct plan *p, struct run *r,
+                 const struct lock_table *locks)
 {
-    *t = (struct tracer){.tables = {.touch = note_row}, .run = r, .holds = h, .node = -1};
+    *t = (struct tracer){.tables = {.touch = note_row}, .run = r, .locks = locks, .node = -1};
     arena_init(&t->arena);
     init_policy(t, p);
     t->added_tables = reordering_added_tables(p);

@@ -51,7 +51,7 @@ struct watches {
 struct tracer {
     struct table_trace tables; // the callback by which tables report the rows used
     struct run *run;
-    const struct holds *holds;
+    const struct lock_table *locks;
     struct lock_policy policy;
     uint64_t *scopes;      // a hash of each node's id
     uint64_t added_tables; // from reordering_added_tables
@@ -59,11 +59,11 @@ struct tracer {
     int (*admit)(struct tracer *t, struct err *e);
     // Called after `admit` has accepted a record, whose changes are therefore kept.
     int (*admitted)(struct tracer *t, struct err *e);
-    const struct holder *past; // the failed record being retried or released, or NULL
+    const struct lock_owner *past; // the failed record being retried or released, or NULL
     int64_t past_arrival; // while that record itself runs: the clock when it was parked; else 0
     bool releasing;       // true while timers and windows that a failed record delayed are fired
     bool dequeuing;       // true while a temporal join emits from its queue
-    bool is_own_held;     // a parked record has the current record's key
+    bool is_own_locked;   // a parked record has the current record's key
 
     struct touches touches;    // the keys and rows that the current or last record used
     struct watches watches;    // those among them that it watches
@@ -79,14 +79,15 @@ struct tracer {
     struct plan_input entry;      // where the current probe's event enters the plan
     struct counter *counters;     // the rows that the current probe has drawn from, in `arena`
     struct probed_node *probed;   // per node, in the current probe
-    bool has_unsure_rows;         // the probe has written a row that an earlier parked record holds
+    bool has_unsure_rows;         // the probe has written a row that an earlier parked record locks
     bool may_lack_keys;           // a retry of the probed record may well use other keys or rows
     bool needs_guess;             // the probe has dropped an event that it is unsure of
     bool is_guessed;              // the probe, and not an operator, has passed the event on
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };
 
-void tracer_init(struct tracer *t, const struct plan *p, struct run *r, const struct holds *h);
+void tracer_init(struct tracer *t, const struct plan *p, struct run *r,
+                 const struct lock_table *locks);
 void tracer_deinit(struct tracer *t);
 // Returns the lock hash of a key at a node; 0 if the value cannot be a key.
 uint64_t tracer_entity(struct tracer *t, const struct plan_node *n, const struct value *key);
@@ -98,10 +99,10 @@ int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, uns
                  struct err *e) LEAT_CHECKED;
 // Makes the operators retain the old state that a newly parked record needs. tracer_retain_all does
 // so for all parked records, and ends the retention for removed ones.
-void tracer_retain(struct tracer *t, const struct holder *x);
+void tracer_retain(struct tracer *t, const struct lock_owner *x);
 void tracer_retain_all(struct tracer *t);
 // Fires the timers and windows that waited for the parked record `x`, which has been released.
-int tracer_resume(struct tracer *t, const struct holder *x, struct err *e) LEAT_CHECKED;
+int tracer_resume(struct tracer *t, const struct lock_owner *x, struct err *e) LEAT_CHECKED;
 
 // --- for run.c, while run.tracer is set ---
 

@@ -337,7 +337,7 @@ struct pass {
     bool fails;         // whether a refusal fails the transaction
     const char *warned; // the last warning
     int64_t last_marked;
-    struct hashmap heads; // by key: the seq of the delivery that is marked with RENDER_BEHIND
+    struct hashmap heads; // by key: the seq of the delivery that is marked with RENDER_BLOCKED
     struct arena arena;
     struct err *e;
 };
@@ -413,7 +413,7 @@ static int visit(void *arg, const struct delivery *d)
 
     if (d->seq > p->last_marked && p->heads.n == 0)
         return 1;
-    if (d->next_at == -RENDER_BEHIND && !bytes_is_null(d->key)) {
+    if (d->next_at == -RENDER_BLOCKED && !bytes_is_null(d->key)) {
         head = arena_alloc(&p->arena, sizeof *head);
         *head = d->seq;
         (void)hashmap_put(&p->heads, d->key, head);

@@ -5,7 +5,7 @@
 #define LEAT_JOBS_DLQ_BULK_JOB_SUBMIT_H
 
 #include "runtime/jobs/hosted_job.h"
-#include "runtime/jobs/dlq/bulk_retry_edit_skip.h"
+#include "runtime/jobs/dlq/dlq.h"
 
 // A bulk retry, edit or skip on a job of this server. The caller selects the records in `parked`.
 struct bulk_job {

@@ -16,19 +16,20 @@
 // latest after a restart. Running the action again continues with the records that are left. A
 // record that fails a second time has no effect and creates no second dead letter.
 //
-// Retrying or skipping a failed record unblocks the records queued behind it. If the blocked
+// Retrying or skipping a failed record releases the records that it blocks. If the blocked
 // records are selected too, their edits or skips are stored first, even if they belong to a later
 // batch. Otherwise the job would run them before the edit or skip arrives.
 //
 // The records are selected once, at the start. Records that fail later are not added, so every bulk
 // action terminates.
-#include "runtime/jobs/dlq/bulk_retry_edit_skip.h"
+#include "runtime/jobs/dlq/dlq.h"
 
 #include <time.h>
 
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/record/json_put.h"
 
 static const char *const outcome_names[DLQ_OUTCOMES] = {
@@ -40,7 +41,7 @@ static const char *const outcome_names[DLQ_OUTCOMES] = {
 typedef int visit_cb(struct bulk *s, struct parked_record *r, struct parked_reader *f,
                      struct err *e);
 
-static int visit_slice(struct bulk *s, visit_cb *visit, struct err *e)
+static int visit_batch(struct bulk *s, visit_cb *visit, struct err *e)
 {
     struct parked_reader reader = {.set = s->parked};
     int n = 0, rc = 0;
@@ -53,6 +54,45 @@ static int visit_slice(struct bulk *s, visit_cb *visit, struct err *e)
     }
     parked_reader_close(&reader);
     return rc < 0 ? rc : n;
+}
+
+// --- the rate limit ---
+
+enum { BATCHES_PER_S = 5, POLL_MS = 20, WAIT_MS_MAX = 100 };
+
+static struct bulk_pace_action next_batch(struct bulk_pace *p, int64_t now_ms)
+{
+    int64_t n = min_i64(p->left, BULK_PACE_BATCH_MAX);
+
+    if (p->rate > 0) {
+        n = min_i64(n, (p->rate + BATCHES_PER_S - 1) / BATCHES_PER_S);
+        p->due_ms = now_ms + (n * 1000 + p->rate - 1) / p->rate;
+    }
+    ASSERT(n > 0 && !p->stopping);
+    p->left -= n;
+    p->deadline_ms = 0;
+    return (struct bulk_pace_action){BULK_PACE_SEND, n};
+}
+
+struct bulk_pace_action bulk_pace_step(struct bulk_pace *p, bool untried, int64_t now_ms)
+{
+    ASSERT(p->left >= 0 && p->rate >= 0 && p->rate <= BULK_PACE_RATE_MAX);
+    if (untried) {
+        if (p->deadline_ms == 0)
+            p->deadline_ms = now_ms + p->timeout_ms;
+        if (p->stopping)
+            p->deadline_ms = min_i64(p->deadline_ms, now_ms + BULK_PACE_STOP_MS);
+        if (now_ms < p->deadline_ms)
+            return (struct bulk_pace_action){BULK_PACE_WAIT, POLL_MS};
+        if (p->stopping || p->strict)
+            return (struct bulk_pace_action){p->stopping ? BULK_PACE_STOPPED : BULK_PACE_STUCK, 0};
+        p->timeout_ms = 0;
+    }
+    if (p->left == 0 || p->stopping)
+        return (struct bulk_pace_action){p->left == 0 ? BULK_PACE_DONE : BULK_PACE_STOPPED, 0};
+    if (now_ms < p->due_ms)
+        return (struct bulk_pace_action){BULK_PACE_WAIT, min_i64(p->due_ms - now_ms, WAIT_MS_MAX)};
+    return next_batch(p, now_ms);
 }
 
 // --- submitting ---
@@ -158,7 +198,7 @@ static int submit(struct bulk *s, size_t n_records, struct err *e)
 
 // Submits the next `n` records as one batch. The job rejects a batch if it has just reprocessed one
 // of the records. Such records are then left out, and the rest is submitted again.
-static int send_slice(struct bulk *s, int64_t n, struct err *e)
+static int send_batch(struct bulk *s, int64_t n, struct err *e)
 {
     int before = 0, rc = LEAT_ENOTFOUND;
 
@@ -167,7 +207,7 @@ static int send_slice(struct bulk *s, int64_t n, struct err *e)
         n -= s->parked->rows[s->sent].chosen;
     }
     while (rc == LEAT_ENOTFOUND) {
-        int parked = visit_slice(s, refresh, e);
+        int parked = visit_batch(s, refresh, e);
 
         if (parked <= 0)
             return parked;
@@ -197,7 +237,7 @@ static int poll_blocked(struct parked_record *head, struct parked_reader *f, str
 {
     struct parked_row now;
 
-    head->ran = head->held_by = 0;
+    head->ran = head->next_failed = 0;
     for (const struct parked_record *r = first_blocked(head); r != NULL; r = r->next) {
         int rc = parked_reader_get(f, r->row.id, &now, e);
 
@@ -208,7 +248,7 @@ static int poll_blocked(struct parked_record *head, struct parked_reader *f, str
             continue;
         if (now.state == PARKED_SEQUENCE)
             return is_released(&now, f, e);
-        head->held_by = now.id;
+        head->next_failed = now.id;
     }
     return 0;
 }
@@ -252,10 +292,10 @@ static int poll_record(struct bulk *s, struct parked_record *r, struct parked_re
 }
 
 // Returns how many records of the batch the job has yet to retry. Fails if the job cannot go on.
-static int poll_slice(struct bulk *s, struct err *e)
+static int poll_batch(struct bulk *s, struct err *e)
 {
     int check_rc = s->check != NULL ? s->check(s, e) : 0;
-    int untried = visit_slice(s, poll_record, e);
+    int untried = visit_batch(s, poll_record, e);
 
     return untried > 0 && check_rc != 0 ? check_rc : untried;
 }
@@ -271,13 +311,13 @@ static void settle(struct bulk *s)
         s->counters.outcomes[r->outcome]++;
         s->counters.may_be_late += r->may_be_late;
         s->counters.blocked_ran += r->ran;
-        s->counters.blocked_failed += r->held_by != 0;
+        s->counters.blocked_failed += r->next_failed != 0;
     }
 }
 
 static int run_step(struct bulk *s, struct err *e)
 {
-    int rc = s->settled < s->sent ? poll_slice(s, e) : 0;
+    int rc = s->settled < s->sent ? poll_batch(s, e) : 0;
 
     if (rc < 0)
         return rc;
@@ -289,7 +329,7 @@ static int run_step(struct bulk *s, struct err *e)
     switch (m.kind) {
     case BULK_PACE_SEND:
         settle(s);
-        rc = send_slice(s, m.n, e);
+        rc = send_batch(s, m.n, e);
         return rc < 0 ? rc : 1;
     case BULK_PACE_WAIT:
         nanosleep(&(struct timespec){.tv_nsec = m.n * 1000000}, NULL);
@@ -318,7 +358,7 @@ int bulk_run(struct bulk *s, struct err *e)
     while (rc == 1)
         rc = run_step(s, e);
     settle(s);
-    ASSERT(rc != 0 || s->counters.done == records);
+    ASSERT(rc != 0 || s->counters.done == records); // invariant 11
     return rc;
 }
 
@@ -347,7 +387,7 @@ void bulk_outcome_json(const struct parked_record *r, struct buf *out)
         json_put_bool(out, "may_be_late", true);
     if (r->ran > 0)
         json_put_int(out, "behind", r->ran);
-    if (r->held_by != 0)
-        parked_id_put(out, "held_by", r->held_by);
+    if (r->next_failed != 0)
+        parked_id_put(out, "held_by", r->next_failed);
     json_put_close(out, '}');
 }

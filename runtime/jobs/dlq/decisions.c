@@ -70,7 +70,7 @@ static int read_kind(const struct value *v, struct arena *a, struct decision *d,
 {
     struct value id;
 
-    for (d->render = RENDER_BEHIND; d->render != RENDER_NONE; d->render--)
+    for (d->render = RENDER_BLOCKED; d->render != RENDER_NONE; d->render--)
         if ((d->id = json_get_int(v, renders[d->render], 0, a)) != 0)
             return 0;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {

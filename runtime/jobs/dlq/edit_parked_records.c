@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/dlq/edit_parked_records.h"
+//
+// Validates and computes the new values of parked (failed) records, for a bulk edit or undo.
+#include "runtime/jobs/dlq/dlq.h"
 
 #include "projections/dlq/inherited_actions.h"
 #include "runtime/base/limits.h"

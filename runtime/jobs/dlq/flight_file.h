@@ -3,8 +3,8 @@
 // The page on which a job says what it is doing (engine/dlq/flight.h), as a mapped file beside
 // the job's: jobs/<job>/<version>.flight. The kernel keeps what was stored there when the process
 // ends, however it ends, and nobody syncs it.
-#ifndef LEAT_JOBS_FLIGHT_FILE_H
-#define LEAT_JOBS_FLIGHT_FILE_H
+#ifndef LEAT_JOBS_DLQ_FLIGHT_FILE_H
+#define LEAT_JOBS_DLQ_FLIGHT_FILE_H
 
 #include "runtime/base/err.h"
 #include "runtime/engine/dlq/flight.h"

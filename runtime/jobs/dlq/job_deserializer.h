@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Shows a job's parked and late records with the schemas that are stored in the job's databases.
-#ifndef LEAT_JOBS_JOB_DESERIALIZER_H
-#define LEAT_JOBS_JOB_DESERIALIZER_H
+#ifndef LEAT_JOBS_DLQ_JOB_DESERIALIZER_H
+#define LEAT_JOBS_DLQ_JOB_DESERIALIZER_H
 
 #include "runtime/browse/deserializer.h"
 

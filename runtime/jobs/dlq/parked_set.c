@@ -8,7 +8,7 @@
 #include "projections/jobfile.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/engine/entities/failed_requests.h"
-#include "runtime/jobs/dlq/error_cause_fingerprint.h"
+#include "runtime/jobs/dlq/error_cause.h"
 #include "runtime/jobs/dlq/parked_transfer.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
@@ -127,7 +127,7 @@ const struct parked_record *parked_set_add(struct parked_set *l, const struct pa
                            &r->row.topic,  &r->row.record_key, &r->row.value,   &r->row.headers,
                            &r->row.edited, &r->row.reason};
 
-    r->row.holds = BYTES_NULL;
+    r->row.locks = BYTES_NULL;
     qualify_ids(&r->row, parked_set_shard(l));
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (!bytes_is_null(*all[i]))
@@ -163,10 +163,11 @@ static int take_remote(struct parked_set *l, struct err *e)
     return rc;
 }
 
-static bool may_head(const struct parked_row *row)
+// Tests whether the record is parked for its own sake, and not blocked by another.
+static bool has_failed(const struct parked_row *row)
 {
     return row->state != PARKED_SEQUENCE && row->state != PARKED_SKIPPED &&
-           row->state != PARKED_EDITED && !bytes_is_null(row->key);
+           row->state != PARKED_EDITED;
 }
 
 static struct bytes sequence_of(const struct parked_row *row, struct buf *b)
@@ -206,8 +207,9 @@ static void link_sequences(struct parked_set *l)
     }
     for (size_t i = 0; i < l->n; i++) {
         struct parked_record *r = &l->rows[i];
-        if (may_head(&r->row) && (!class_is_unreadable(r->row.class) ||
-                                  hashmap_get(&heads, sequence_of(&r->row, &b)) == NULL))
+        if (has_failed(&r->row) && !bytes_is_null(r->row.key) &&
+            (!class_is_unreadable(r->row.class) ||
+             hashmap_get(&heads, sequence_of(&r->row, &b)) == NULL))
             (void)hashmap_put(&heads, sequence_of(&r->row, &b), r);
         if (r->row.state != PARKED_SEQUENCE)
             continue;
@@ -282,10 +284,11 @@ int parked_set_load(struct parked_set *l, struct err *e)
     return rc;
 }
 
-static int compare_records(const void *a, const void *b)
+// Compares two ids, or records, which begin with their id.
+static int compare_ids(const void *a, const void *b)
 {
-    int64_t x = ((const struct parked_record *)a)->row.id;
-    int64_t y = ((const struct parked_record *)b)->row.id;
+    _Static_assert(offsetof(struct parked_record, row.id) == 0, "a record begins with its id");
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
 
     return (x > y) - (x < y);
 }
@@ -303,7 +306,7 @@ int parked_set_load_actions(struct parked_set *l, struct err *e)
     for (size_t i = first; i < l->n; i++)
         l->rows[i].is_action = true;
     if (l->n > first)
-        qsort(l->rows, l->n, sizeof *l->rows, compare_records);
+        qsort(l->rows, l->n, sizeof *l->rows, compare_ids);
     link_sequences(l);
     return rc;
 }
@@ -425,16 +428,10 @@ void parked_set_deinit(struct parked_set *l)
 
 // --- selecting ---
 
-static int by_id(const void *id, const void *record)
-{
-    int64_t wanted = *(const int64_t *)id, is = ((const struct parked_record *)record)->row.id;
-
-    return (wanted > is) - (wanted < is);
-}
-
 struct parked_record *parked_set_find(const struct parked_set *l, int64_t id, struct err *e)
 {
-    struct parked_record *r = l->n > 0 ? bsearch(&id, l->rows, l->n, sizeof *l->rows, by_id) : NULL;
+    struct parked_record *r =
+        l->n > 0 ? bsearch(&id, l->rows, l->n, sizeof *l->rows, compare_ids) : NULL;
 
     if (r == NULL)
         (void)err_set(e, LEAT_ENOTFOUND, "no parked record of %s has the id %s", l->job,
@@ -446,9 +443,8 @@ static int check_class(const char *name, struct err *e)
 {
     struct buf names = BUF_EMPTY;
 
-    for (int class = LEAT_EDECODE; class >= LEAT_ECRASH; class--)
-        if (strcmp(err_name(class), name) == 0)
-            return 0;
+    if (class_named(bytes_str(name)) <= LEAT_EDECODE)
+        return 0;
     for (int class = LEAT_EDECODE; class >= LEAT_ECRASH; class--)
         buf_printf(&names, " %s", err_name(class));
     int rc =
@@ -485,8 +481,7 @@ bool parked_filter_has_actions(const struct parked_filter *f)
 static bool is_in_state(const struct parked_row *row, const char *name)
 {
     if (name == NULL)
-        return row->state != PARKED_SEQUENCE && row->state != PARKED_SKIPPED &&
-               row->state != PARKED_EDITED;
+        return has_failed(row);
     if (names_state(name, PARKED_EDITED))
         return row->state != PARKED_SKIPPED && !bytes_is_null(row->edited);
     return names_state(name, row->state);

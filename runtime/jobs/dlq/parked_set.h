@@ -41,8 +41,8 @@ struct parked_record {
     bool undoes;            // the bulk action is to undo its skip, or that edit
     struct bytes new_value; // the edited value to store; BYTES_NULL: restore the original
     enum dlq_outcome outcome;
-    int64_t ran;     // how many records that were blocked by this record have since run
-    int64_t held_by; // the id of a record that was blocked by this record and then failed, or 0
+    int64_t ran;           // how many records that were blocked by this record have since run
+    int64_t next_failed;   // the id of a record that this one blocked and that then failed, or 0
     int64_t n_late_before; // the job's count of late records before the action
     bool may_be_late;      // it was reprocessed, and the list of late records has overflowed since
 };
@@ -88,7 +88,7 @@ int parked_set_load_actions(struct parked_set *l, struct err *e) LEAT_CHECKED;
 int parked_set_read_edition(struct parked_set *l, struct err *e) LEAT_CHECKED;
 // Adds a copy of one row of that database, without linking it to others. Ids must ascend.
 const struct parked_record *parked_set_add(struct parked_set *l, const struct parked_row *row);
-// Counts the deliveries that wait behind the dead letters of that database's sinks. This can scan
+// Counts the deliveries that the dead letters of that database's sinks block. This can scan
 // a long queue, so it is not part of loading.
 int parked_set_count_queued(struct parked_set *l, struct err *e) LEAT_CHECKED;
 void parked_set_deinit(struct parked_set *l);
@@ -101,7 +101,7 @@ struct parked_reader {
     struct parked_file *file;      // the open database, or NULL
     int shard;                     // the shard of `file`
     struct parked_transfer *pages; // what the set's server has sent, newest first
-    struct arena arena;            // holds `pages`
+    struct arena arena;            // the memory of `pages`
 };
 
 // Like parked_file_get, with the ids of the set.

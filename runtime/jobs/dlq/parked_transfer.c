@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/engine/class.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -221,11 +222,8 @@ static struct bytes get_bytes(const struct value *v, const char *name, struct ar
 static bool read_names(const struct value *v, struct arena *tmp, struct parked_row *row)
 {
     const char *state = json_get_text(v, "state", "", tmp);
-    const char *class = json_get_text(v, "class", "", tmp);
 
-    for (int code = LEAT_ENOMEM; code >= LEAT_ECRASH; code--) {
-        row->class = strcmp(class, err_name(code)) == 0 ? code : row->class;
-    }
+    row->class = class_named(bytes_str(json_get_text(v, "class", "", tmp)));
     for (row->state = PARKED_RETRY; row->state <= PARKED_EDITED; row->state++) {
         if (strcmp(state, parked_state_name(row->state)) == 0) {
             return true;

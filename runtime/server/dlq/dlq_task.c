@@ -12,7 +12,7 @@
 //   stopping   the job has finished the batch in progress           stopped
 //
 // Reloading a job ends its task, because the records were selected for the old code and their ids
-// may change. A job, or each of its shards, has at most one task, so the rate limit holds and no
+// may change. A job, or each of its shards, has at most one task, so the rate limit applies and no
 // record is taken twice.
 //
 // Tasks are kept in memory only, and do not resume after a restart, since their records may have
@@ -105,7 +105,7 @@ static int report_progress(struct task *t, int64_t ms, struct err *e)
     for (; t->noted < p->settled && t->n_failures < FAILURES_MAX; t->noted++) {
         const struct parked_record *r = &t->work->parked.rows[t->noted];
 
-        if (r->outcome == DLQ_FAILED || r->outcome == DLQ_OVERTAKEN || r->held_by != 0) {
+        if (r->outcome == DLQ_FAILED || r->outcome == DLQ_OVERTAKEN || r->next_failed != 0) {
             bulk_outcome_json(r, &t->failures);
             t->n_failures++;
         }

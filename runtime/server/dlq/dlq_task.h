@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Background tasks that retry, edit or skip failed records, one thread each. See dlq_task.c.
-#ifndef LEAT_SERVER_DLQ_TASK_H
-#define LEAT_SERVER_DLQ_TASK_H
+#ifndef LEAT_SERVER_DLQ_DLQ_TASK_H
+#define LEAT_SERVER_DLQ_DLQ_TASK_H
 
 #include "runtime/http/caller.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"

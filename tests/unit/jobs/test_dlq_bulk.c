@@ -2,8 +2,8 @@
 //
 // Tests bulk actions on dead-letter records (rate limit, termination), and grouping errors by
 // cause.
-#include "runtime/jobs/dlq/error_cause_fingerprint.h"
-#include "runtime/jobs/dlq/bulk_pace_rate_limit.h"
+#include "runtime/jobs/dlq/error_cause.h"
+#include "runtime/jobs/dlq/dlq.h"
 #include "tests/support/unit.h"
 
 static void the_rate_limit_is_respected(void **state)
@@ -17,7 +17,7 @@ static void the_rate_limit_is_respected(void **state)
 
         for (struct bulk_pace_action m;
              (m = bulk_pace_step(&p, false, now)).kind != BULK_PACE_DONE;) {
-            assert_in_range(m.n, 1, BULK_PACE_SLICE_MAX);
+            assert_in_range(m.n, 1, BULK_PACE_BATCH_MAX);
             assert_true(m.kind == BULK_PACE_WAIT || sent * 1000 <= now * rates[i]);
             *(m.kind == BULK_PACE_SEND ? &sent : &now) += m.n;
         }
@@ -53,7 +53,7 @@ static void a_stop_waits_for_the_slice_but_not_for_long(void **state)
 
 static void waiting_times_out(void **state)
 {
-    struct bulk_pace p = {.left = BULK_PACE_SLICE_MAX + 1, .timeout_ms = 100, .strict = true};
+    struct bulk_pace p = {.left = BULK_PACE_BATCH_MAX + 1, .timeout_ms = 100, .strict = true};
 
     (void)state;
     assert_int_equal(bulk_pace_step(&p, true, 1).kind, BULK_PACE_WAIT);
