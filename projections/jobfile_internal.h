@@ -117,8 +117,8 @@
     X(LATE_DROP, "DELETE FROM _leat_late WHERE op = ?1 AND slot = ?2")                             \
     X(LATE_LAST, "SELECT coalesce(max(n), -1) FROM _leat_late WHERE op = ?1")                      \
     X(REPEAT_ADD, "INSERT OR ABORT INTO _leat_repeats VALUES (?1, ?2, ?3)")                        \
-    X(REPEAT_STRIKE, "DELETE FROM _leat_repeats WHERE key = ?1 AND value = ?2 AND n ="             \
-                     " (SELECT min(n) FROM _leat_repeats WHERE key = ?1 AND value = ?2)")          \
+    X(REPEAT_CONSUME, "DELETE FROM _leat_repeats WHERE key = ?1 AND value = ?2 AND n ="            \
+                      " (SELECT min(n) FROM _leat_repeats WHERE key = ?1 AND value = ?2)")         \
     X(REPEAT_OTHER, "SELECT 1 FROM _leat_repeats WHERE key = ?1 AND value <> ?2 LIMIT 1")          \
     X(RESULT_GET, JF_RESULT_GET_SQL)                                                               \
     X(RESULT_PUT, "INSERT OR ABORT INTO _leat_results VALUES (iif(?1 > 0, ?1,"                     \
@@ -328,7 +328,7 @@ int ruling_get(struct store *s, bool output, const char *topic, struct ruling *o
 int ruling_done(struct store *s, int64_t id, const char *result, struct err *e);
 bool outbox_earlier(struct store *s, const char *topic, struct uuid id, struct uuid *out);
 int outbox_align(struct store *s, const struct outbox_alignment *to, struct err *e);
-int repeat_strike(struct store *s, struct repeat r, struct err *e);
+int repeat_consume(struct store *s, struct repeat r, struct err *e);
 int repeat_forget(struct store *s, const int64_t *key, struct err *e);
 int outbox_readdress(struct store *s, const struct outbox_address *to, struct err *e);
 

@@ -259,7 +259,7 @@ static int find_divergence(struct db *db, int64_t *bits, struct err *e)
         {DIVERGED_REPLACED, .kind = NUMBER_GONE},
         {DIVERGED_REPLACED, .kind = NUMBER_REPLACED},
         {DIVERGED_PAUSED, .sql = "SELECT count(paused) FROM _leat_sinks"},
-        {DIVERGED_MUTED, .kind = NUMBER_SUPPRESSED_COUNT}};
+        {DIVERGED_SUPPRESSED, .kind = NUMBER_SUPPRESSED_COUNT}};
 
     *bits = 0;
     for (size_t i = 0; i < ARRAY_LEN(tests); i++) {

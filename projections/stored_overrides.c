@@ -364,13 +364,13 @@ int outbox_align(struct store *store, const struct outbox_alignment *to, struct 
     return rc == 0 ? end_own_txn(jf, align(jf, to, e), e) : rc;
 }
 
-int repeat_strike(struct store *store, struct repeat r, struct err *e)
+int repeat_consume(struct store *store, struct repeat r, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     int rc = jf_inside(jf, e);
 
     if (rc == 0)
-        rc = run_on_repeat(jf, JF_REPEAT_STRIKE, r, 0, e);
+        rc = run_on_repeat(jf, JF_REPEAT_CONSUME, r, 0, e);
     if (rc == 0 && db_changes(jf->db) == 1)
         return 1;
     if (rc == 0)

@@ -2,8 +2,8 @@
 //
 // The flags of a restore (runtime/engine/restore/restore_state.h) in a job database, without its
 // store.
-#ifndef LEAT_PROJECTIONS_RESTORE_MARK_H
-#define LEAT_PROJECTIONS_RESTORE_MARK_H
+#ifndef LEAT_PROJECTIONS_RESTORE_RESTORE_MARK_H
+#define LEAT_PROJECTIONS_RESTORE_RESTORE_MARK_H
 
 #include "runtime/base/err.h"
 #include "runtime/engine/restore/restore_state.h"

@@ -3,8 +3,8 @@
 // Stores the text of runtime/engine/restore/reused_offsets.h. Each job database has a copy, which
 // reaches standbys and later backups. The data directory's file is for databases that are created,
 // or restored alone, afterwards.
-#ifndef LEAT_PROJECTIONS_SINKS_STORED_REUSED_OFFSETS_H
-#define LEAT_PROJECTIONS_SINKS_STORED_REUSED_OFFSETS_H
+#ifndef LEAT_PROJECTIONS_RESTORE_STORED_REUSED_OFFSETS_H
+#define LEAT_PROJECTIONS_RESTORE_STORED_REUSED_OFFSETS_H
 
 #include "runtime/engine/store.h"
 

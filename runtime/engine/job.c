@@ -543,7 +543,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     read_clock(j, now);
     progress_tracker_begin_turn(j);
     rc = turn_step(j, &stepped, &wait, e);
-    position_recorder_amend(j, 0);
+    position_recorder_update(j, 0);
     if (rc == LEAT_ESTOPPED && !j->mode.muted)
         relay_rest(j);
     inputs_report_confirmed(&j->in);
@@ -557,7 +557,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         rc = lost_database_finish(j, e);
     if (rc == 0 && !j->mode.muted)
         rc = turn_relay(j, stepped, &t->worked, e);
-    if (rc == LEAT_ESTOPPED && restore_decision_answer(j, e)) {
+    if (rc == LEAT_ESTOPPED && restore_decision_resolve(j, e)) {
         t->wait_ms = 0;
         return 0;
     }

@@ -134,7 +134,7 @@ static bool is_disk_bound(const struct job *j)
 static bool can_seal_outputs(const struct job *j)
 {
     return j->config.commit_gate == NULL && j->run.out.routed == NULL && j->lost == NULL &&
-           j->claim.repeats == 0 && !j->run.has_corrections && !position_recorder_must_amend(j);
+           j->claim.repeats == 0 && !j->run.has_corrections && !position_recorder_must_update(j);
 }
 
 bool job_may(const struct job *j, enum step_shortcut shortcut)
@@ -288,7 +288,7 @@ int job_write_outputs(struct job *j, struct err *e)
     if (rc == 0 && j->lost != NULL)
         rc = lost_database_discard(j, e);
     if (rc == 0 && j->claim.repeats > 0)
-        rc = republish_withhold(&j->run.out, j->store, j->plan, &j->claim.repeats, e);
+        rc = matching_drop_published(&j->run.out, j->store, j->plan, &j->claim.repeats, e);
     if (rc == 0 && j->mode.take_outputs != NULL) {
         rc = j->mode.take_outputs(j, e);
         outputs_undo(&j->run.out, (struct outputs_mark){0});

@@ -82,7 +82,7 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
             return err_wrap(e, rc, "%s", second.text);
         return rc;
     }
-    position_recorder_amend(j, DIVERGED_DEAD_LETTERS | DIVERGED_PAUSED);
+    position_recorder_update(j, DIVERGED_DEAD_LETTERS | DIVERGED_PAUSED);
     if (rulings) {
         follow_rulings(j, now);
         return 0;

@@ -45,9 +45,9 @@ void job_outputs_release(struct job *j)
 {
     outputs_reopen(&j->run.out);
     fencing_reset(&j->claim);
-    if (j->recorder.note.n > 0) // the new relay cannot tell when its outputs are durable
+    if (j->recorder.pending.n > 0) // the new relay cannot tell when its outputs are durable
         j->recorder.records_out = -1;
-    buf_clear(&j->recorder.note);
+    buf_clear(&j->recorder.pending);
     relay_deinit(&j->relay);
     relay_init(&j->relay, j->store, j->config.publisher, &j->run.out);
     relay_set_gate(&j->relay, j->config.commit_gate);

@@ -13,7 +13,7 @@
 #include "runtime/engine/job_loop.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/restore/lost_database.h"
-#include "runtime/engine/restore/republish.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/run/unseen_fields.h"
 #include "runtime/engine/sinks/job_sinks.h"
 
@@ -46,7 +46,7 @@ static void set_reason(struct job *j, struct job_status *s)
         snprintf(s->why, sizeof s->why, "output %s/%d waits: %s", stuck->topic, stuck->partition,
                  stuck->why);
     } else if (j->claim.repeats > 0 && j->nothing_left && !(j->restore.flags & RESTORE_ACCEPTED)) {
-        republish_warning(j->store, j->plan->job, s->why, sizeof s->why);
+        matching_warning(j->store, j->plan->job, s->why, sizeof s->why);
         s->reason = s->why[0] != 0 ? JOB_REASON_REPEATS_LEFT : JOB_REASON_NONE;
     }
     if (stuck != NULL && (j->state == JOB_RUNNING || s->reason == JOB_REASON_OUTBOX_FULL)) {

@@ -212,7 +212,7 @@ struct outbox_address {
     int64_t now;
 };
 
-// The hashes of a record that is published, and that the job will make again (republish.h).
+// The hashes of a record that is published, and that the job will make again (matching.h).
 struct repeat {
     int64_t key, value;
 };
@@ -338,9 +338,9 @@ struct store_ops {
     // Has the sequences go on from the counts, adds the repeats or, for `accept`, forgets all, and
     // closes the ruling. Runs in a transaction of its own.
     int (*outbox_align)(struct store *s, const struct outbox_alignment *to, struct err *e);
-    // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
+    // Inside a step: deletes one such repeat and returns 1. Otherwise LEAT_EFORK if another has
     // its key, or 0.
-    int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
+    int (*repeat_consume)(struct store *s, struct repeat r, struct err *e);
     // Inside a step: forgets the repeats that have this key, or all if it is NULL.
     int (*repeat_forget)(struct store *s, const int64_t *key, struct err *e);
 

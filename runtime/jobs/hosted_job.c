@@ -14,7 +14,7 @@
 #include "runtime/jobs/deploy/rebuild/stale_outputs.h"
 #include "runtime/jobs/deploy/rebuild/handover.h"
 #include "runtime/jobs/deploy/rebuild/input_gaps.h"
-#include "runtime/jobs/restore/restored_offsets.h"
+#include "runtime/jobs/restore/restore.h"
 #include "runtime/jobs/actions/sink_backlog.h"
 #include "runtime/jobs/dlq/flight_file.h"
 #include "runtime/jobs/hosted_sources.h"

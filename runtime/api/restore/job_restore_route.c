@@ -3,7 +3,7 @@
 // The route by which `leat restore --finish` surveys one job or shard, and stores the decision.
 #include "runtime/api/route_helpers.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
-#include "runtime/jobs/restore/restore_survey.h"
+#include "runtime/jobs/restore/restore.h"
 #include "runtime/jobs/actions/sink_backlog.h"
 
 static int survey(struct http_call *c, struct hosted_job *j, struct err *e)

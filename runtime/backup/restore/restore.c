@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The numbered invariants are those of jobs/restore/restore.h.
 #include "runtime/backup/restore/restore.h"
 
 #include <errno.h>
@@ -126,7 +128,7 @@ static int mark_jobs(struct restore *r, const char *dir, struct err *e)
         if (rc == 0 && roles.of[JOB_RUNS] != 0)
             rc = job_roles_write(dir, *job, &roles, e);
     }
-    return rc == 0 ? r->hold_jobs(r, dir, e) : rc;
+    return rc == 0 ? r->store_erasures(r, dir, e) : rc;
 }
 
 // --- missing jobs and shards ---
@@ -183,6 +185,7 @@ static int mark_missing_shards(struct restore *r, const char *dir, const char *j
 
 // --- the whole directory ---
 
+// Checks invariant 1, and marks the directory as incomplete.
 static int prepare_datadir(const struct restore *r, struct err *e)
 {
     bool unfinished = datadir_check(fs_posix(), r->data_dir, NULL) == LEAT_ETORN;
@@ -201,8 +204,8 @@ static int prepare_datadir(const struct restore *r, struct err *e)
     }
     if (rc == 0)
         rc = file_replace(fs_posix(), r->data_dir, DATADIR_VERSION,
-                          bytes_str(r->is_held ? DATADIR_RESTORING_HELD : DATADIR_RESTORING), true,
-                          e);
+                          bytes_str(r->has_erasures ? DATADIR_RESTORING_HELD : DATADIR_RESTORING),
+                          true, e);
     return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
@@ -283,8 +286,8 @@ static int restore_datadir(struct restore *r, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(contents) && rc == 0; i++)
         rc = sync_and_chown(r, path_in(r, r->data_dir, contents[i]), e);
     if (rc == 0)
-        rc = r->is_held ? io_file_store(version, BYTES_LIT(DATADIR_HELD), e)
-                        : lower_version(version, e);
+        rc = r->has_erasures ? io_file_store(version, BYTES_LIT(DATADIR_HELD), e)
+                             : lower_version(version, e);
     if (rc == 0)
         rc = sync_and_chown(r, version, e);
     if (rc == 0)
@@ -294,7 +297,7 @@ static int restore_datadir(struct restore *r, struct err *e)
     return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
-// --- one job ---
+// --- one job; the checks are invariant 2 ---
 
 static int check_topics(const struct restore *r, int format, struct err *e)
 {
@@ -452,7 +455,7 @@ static int add_shards(struct restore *r, const char *staging, bool *keeps, struc
     return rc;
 }
 
-static int hold_directory(const struct restore *r, struct err *e)
+static int require_erasures(const struct restore *r, struct err *e)
 {
     int rc =
         file_replace(fs_posix(), r->data_dir, DATADIR_VERSION, BYTES_LIT(DATADIR_HELD), true, e);
@@ -490,8 +493,8 @@ static int restore_job(struct restore *r, int format, struct err *e)
         rc = sync_and_chown(r, replaced, e);
     if (rc == 0)
         rc = fs_posix()->mkdir(fs_posix(), jobs, e);
-    if (rc == 0 && r->is_held)
-        rc = hold_directory(r, e);
+    if (rc == 0 && r->has_erasures)
+        rc = require_erasures(r, e);
     if (rc == 0)
         rc = adds ? add_shards(r, staging, &keeps, e) : swap_in(r, staging, r->job, e);
     r->replaced = keeps || (rc == 0 && !adds && existed) ? staged_job : NULL;
@@ -523,8 +526,8 @@ int run_restore(struct restore *r, struct err *e)
         rc = sync_and_chown(r, lock_path, e);
     if (rc == 0)
         rc = r->job != NULL ? restore_job(r, format, e) : restore_datadir(r, e);
-    if (rc == 0 && r->is_held)
-        rc = r->mark_held(r, e);
+    if (rc == 0 && r->has_erasures)
+        rc = r->mark_erasures(r, e);
     db_lock_release(&lock);
     return rc;
 }

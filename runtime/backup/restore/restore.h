@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Restores a backup, or one job from it, into a data directory that no server has open.
+// jobs/restore/restore.h explains the whole mechanism.
 //
 //   the whole directory                       after a crash
 //   1. VERSION says DATADIR_RESTORING         no server starts, and a restore starts over
@@ -9,7 +10,7 @@
 //   4. the real VERSION, by a rename          the directory is complete
 //
 // A restore advances the leader epoch and the producer ids, to protect clients that have seen data
-// from after the backup. The epoch tells consumers that offsets now refer to different records. A
+// from after the backup. The epoch shows consumers that offsets now refer to different records. A
 // new producer that reused a running producer's id would have its records dropped as duplicates.
 //
 // A single job is restored into replaced/ and then swapped with its live directory by one rename.
@@ -18,8 +19,8 @@
 // A backup with only some of the job's shards is swapped in shard by shard, and the others stay. A
 // shard that is then still missing gets the file JOB_UNRESTORED, so that it does not start empty.
 // So does, in a restore of the whole directory, each job that the backup has left out.
-#ifndef LEAT_BACKUP_RESTORE_H
-#define LEAT_BACKUP_RESTORE_H
+#ifndef LEAT_BACKUP_RESTORE_RESTORE_H
+#define LEAT_BACKUP_RESTORE_RESTORE_H
 
 #include "runtime/backup/repository.h"
 #include "runtime/broker/metadata/access_table.h"
@@ -32,15 +33,15 @@ struct restore {
     struct repository *repo;
     const struct manifest *manifest;
     // Writes RESTORE_OFFSETS_FILE, which needs the jobs' plans
-    // (runtime/jobs/restore/restored_offsets.h).
+    // (runtime/jobs/restore/restore.h).
     int (*record_offsets)(const struct restore *r, struct metadata *m, struct err *e);
     // Stores erasures in the jobs that were extracted into `dir` (jobs/erasure/restore_hold.h), and
-    // sets `is_held` if there are any. The caller sets it beforehand if it knows of some.
-    int (*hold_jobs)(struct restore *r, const char *dir, struct err *e);
+    // sets `has_erasures` if there are any. The caller sets it beforehand if it knows of some.
+    int (*store_erasures)(struct restore *r, const char *dir, struct err *e);
     // Writes the markers that show the loss of those erasures, once the jobs are in place.
-    int (*mark_held)(struct restore *r, struct err *e);
-    bool is_held;
-    bool will_purge; // out: whether a held job has erasures of its own
+    int (*mark_erasures)(struct restore *r, struct err *e);
+    bool has_erasures;
+    bool will_purge; // out: whether a restored job has erasures of its own
     const char *data_dir;
     const char *job;             // the job to restore; NULL: the whole data directory
     bool is_newest;              // whether the repository has no later backup

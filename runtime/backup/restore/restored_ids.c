@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A restore derives the next producer id from the time. That id therefore also says that there was
+// A restore derives the next producer id from the time. That id therefore also shows that there was
 // a restore, and in which second, on every node and in later backups. A million producer ids look
 // like another restore, which only costs another gap.
 #include "runtime/backup/restore/restored_ids.h"
@@ -9,7 +9,7 @@
 
 enum { IDS_PER_MS = 1000, IDS_PER_SECOND = 1000 * IDS_PER_MS };
 
-// No broker reaches this id by counting. It stands for a time in 2001.
+// No broker reaches this id by counting. It represents a time in 2001.
 static const int64_t first_restored_id = INT64_C(1000000000) * IDS_PER_SECOND;
 
 int64_t restored_producer_id(int64_t next, int64_t now_ms)

@@ -2,8 +2,8 @@
 //
 // The ids that a restored data directory skips. The lost directory may have assigned producer ids
 // and schema ids after the backup, and clients that were not restarted still send them.
-#ifndef LEAT_BACKUP_RESTORED_IDS_H
-#define LEAT_BACKUP_RESTORED_IDS_H
+#ifndef LEAT_BACKUP_RESTORE_RESTORED_IDS_H
+#define LEAT_BACKUP_RESTORE_RESTORED_IDS_H
 
 #include <stdint.h>
 

@@ -13,7 +13,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
-#include "runtime/jobs/restore/restored_offsets.h"
+#include "runtime/jobs/restore/restore.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
@@ -199,7 +199,7 @@ struct checked_backup {
     const struct manifest_range *damaged; // the last partition with a damaged segment, or NULL
 };
 
-// Warns once for each partition, whose segments are consecutive, and tells the server.
+// Warns once for each partition, whose segments are consecutive, and reports it to the server.
 static void found_damage(struct backup_create *t, const struct manifest_range *partition,
                          const struct err *why)
 {
@@ -500,7 +500,7 @@ static void append_restored(const struct restore *r, struct buf *out)
         wrap_append(out, stdout, 0,
                     "The server applies the erasures before it opens its ports. Their purge "
                     "also deletes kept versions, decided commands and a job's previous files.");
-    else if (r->is_held)
+    else if (r->has_erasures)
         wrap_append(out, stdout, 0,
                     "The job catches up before the server opens its ports. It is not purged, so "
                     "its files keep erased data until you run `leat purge`.");
@@ -518,8 +518,8 @@ static int restore_with_erasures(const struct args *a, struct restore *r, struct
     struct restore_hold h = {.restore = *r};
     int rc = 0;
 
-    h.restore.hold_jobs = restore_hold_jobs;
-    h.restore.mark_held = restore_hold_mark;
+    h.restore.store_erasures = restore_hold_jobs;
+    h.restore.mark_erasures = restore_hold_mark;
     for (size_t i = 0; rc == 0 && args_nth(a, "--erasures", i) != NULL; i++)
         rc = restore_hold_add(&h, args_nth(a, "--erasures", i), e);
     if (rc == 0)
@@ -568,7 +568,7 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
         json_put_text(out, "replaced", r.replaced);
         if (r.missing != NULL)
             json_put_text(out, "missing", r.missing);
-        if (r.is_held)
+        if (r.has_erasures)
             json_put_bool(out, "erasures_pending", true);
         if (r.paused_sinks > 0)
             json_put_bool(out, "sinks_paused", true);

@@ -12,7 +12,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db.h"
-#include "runtime/jobs/restore/restore_survey.h"
+#include "runtime/jobs/restore/restore.h"
 #include "runtime/record/json_put.h"
 
 // The elements of a JSON array, or lines of text.
@@ -84,7 +84,7 @@ static void add_list(struct finish *f, int list, const char *instance, const str
     }
 }
 
-// Adds the result of one job or shard, or its error. One that fails does not hold the others back.
+// Adds the result of one job or shard, or its error. One that fails does not block the others.
 static void add_result(struct finish *f, const char *instance, struct bytes json, int rc,
                        struct err *e)
 {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat restore --finish: runs the survey of jobs/restore/restore_survey.h for every job and shard,
+// leat restore --finish: runs the survey of jobs/restore/restore.h for every job and shard,
 // in their server or, if none runs, on the data directory, and prints the combined result.
-#ifndef LEAT_CLI_SERVER_RESTORE_FINISH_H
-#define LEAT_CLI_SERVER_RESTORE_FINISH_H
+#ifndef LEAT_CLI_RESTORE_RESTORE_FINISH_H
+#define LEAT_CLI_RESTORE_RESTORE_FINISH_H
 
 #include "runtime/base/buf.h"
 #include "runtime/cli/command.h"

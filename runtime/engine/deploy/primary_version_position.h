@@ -72,7 +72,7 @@ struct primary {
     const bool *keeps_own_time;
     // The first commit whose actions the shadow has yet to repeat: now, and as of its last step.
     int64_t next_actions, committed_next_actions;
-    bool unpublished; // the output topics do not match the primary's database (republish.h)
+    bool unpublished; // the output topics do not match the primary's database (matching.h)
     struct arena arena;
 };
 

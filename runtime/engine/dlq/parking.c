@@ -58,7 +58,7 @@
 #include "runtime/engine/entities/request_admission.h"
 #include "runtime/engine/dlq/dead_letter.h"
 #include "runtime/engine/deploy/primary_version_position.h"
-#include "runtime/engine/restore/republish.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -435,7 +435,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     DEBUG_ASSERT(parking_is_sound(p));
     p->last_id = row.id;
     if (row.tries == 0)
-        return row.state == PARKED_SEQUENCE ? 1 : republish_excuse_letter(p->run, &row, e);
+        return row.state == PARKED_SEQUENCE ? 1 : matching_forget_dead_letter(p->run, &row, e);
     p->added[LEAT_EDECODE - class]++;
     return row.state == PARKED_FINAL ? dead_letter_add(p->run, &row, e) : 0;
 }

@@ -112,16 +112,18 @@ static void add_mismatch(struct attempt *a, const struct publisher_mark *known, 
     struct fencing *c = a->claim;
     int64_t passed = plan_is_reply_topic(a->job->plan, known->topic) ? 0 : lost_count(a, known);
 
-    if (a->lost != NULL && republish_reads_history(a->job->plan))
-        passed = min_i64(passed, max_i64(rows - REPUBLISH_HISTORY_MAX, 0));
-    struct surplus s = {{heap_strdup(known->topic), known->id, known->partition, rows, rows},
-                        max_i64(known->made, min_i64(passed, rows))};
+    if (a->lost != NULL && matching_reads_history(a->job->plan))
+        passed = min_i64(passed, max_i64(rows - MATCHING_HISTORY_MAX, 0));
+    struct published_range s = {
+        {heap_strdup(known->topic), known->id, known->partition, rows, rows},
+        max_i64(known->made, min_i64(passed, rows))};
 
     ARRAY_PUSH(c->mismatches, c->n_mismatches, c->mismatches_cap, s);
 }
 
 // --- comparing ---
 
+// Checks invariant 4 of jobs/restore/restore.h.
 static int compare_partition(struct attempt *a, const struct publisher_mark *m, struct err *e)
 {
     struct publisher_mark near = *m;
@@ -207,7 +209,8 @@ static int claim_external(struct attempt *a, const struct outputs *o, struct err
 // --- applying overrides ---
 
 // Tests whether the job will produce the records again.
-static bool is_reproduced(const struct attempt *a, const struct outputs *o, const struct surplus *s)
+static bool is_reproduced(const struct attempt *a, const struct outputs *o,
+                          const struct published_range *s)
 {
     int kinds = routed_topics_kinds(o, s->there.topic);
 
@@ -266,13 +269,13 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     int read = decided >= 0 ? newest_input(a, &newest, e) : decided;
     if (read < 0)
         return read;
-    c->readback.by_row = a->lost != NULL ? republish_knows_rows(a->job->plan)
+    c->readback.by_row = a->lost != NULL ? matching_uses_row_ids(a->job->plan)
                                          : restore_outputs_of(a->job->plan, false) == RESTORE_ROWS;
-    c->readback.takes_rest = a->lost != NULL || decided;
-    c->readback.also_by_value = !c->readback.takes_rest;
+    c->readback.allows_gone = a->lost != NULL || decided;
+    c->readback.also_by_value = !c->readback.allows_gone;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
-        const struct surplus *s = &c->mismatches[c->n_read];
+        const struct published_range *s = &c->mismatches[c->n_read];
 
         c->readback.wants_candidates = needs_candidates(a, o, s->there.topic);
         c->readback.candidates_from =
@@ -348,7 +351,7 @@ static int attempt_run(struct attempt *a, struct outputs *o, struct err *e)
 }
 
 // Counts the records that the outputs have and the database lacks, without events.
-static int64_t count_surplus(struct attempt *a, const struct outputs *o)
+static int64_t count_published(struct attempt *a, const struct outputs *o)
 {
     struct publisher *p = a->publisher;
     int64_t n = 0;
@@ -388,13 +391,13 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
         a.request.marks[i].topic = arena_strdup(&a.request.arena, a.request.marks[i].topic);
     rc = attempt_run(&a, o, e);
     bool is_older = rc == LEAT_ESTOPPED && e->tag == ERR_TAG_DATABASE_OLDER && a.lost == NULL;
-    int64_t surplus = is_older ? count_surplus(&a, o) : 0;
+    int64_t n_published = is_older ? count_published(&a, o) : 0;
     heap_free(a.request.marks);
     arena_deinit(&a.request.arena);
     if (rc != 0 && rc != LEAT_ESTOPPED)
         return rc;
     fencing_reset(c);
-    c->surplus = surplus;
+    c->n_published = n_published;
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
     int last = rc == 0 ? s->ops->number_get(s, NUMBER(REPEATS_LEFT), &c->repeats, e)
                        : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);

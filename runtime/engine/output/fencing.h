@@ -7,7 +7,7 @@
 //   the partition has                   the job    after `accept`          after `match`
 //   no fewer records than are marked,   continues
 //   and no more than were produced
-//   more                                stops      publishes them again    does not (republish.h)
+//   more                                stops      publishes them again    does not (matching.h)
 //   fewer                               stops      continues without them  stops
 //
 // A database that replaces a lost one matches without a request (restore/lost_database.h).
@@ -17,16 +17,17 @@
 #ifndef LEAT_ENGINE_OUTPUT_FENCING_H
 #define LEAT_ENGINE_OUTPUT_FENCING_H
 
-#include "runtime/engine/restore/republish.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/admin_override.h"
 
 // The state of the check of a job's output topics. Initialize it to zero.
 struct fencing {
-    struct surplus *mismatches; // partitions that disagree with the database; owns the topic names
+    // The partitions that disagree with the database. It owns their topic names.
+    struct published_range *mismatches;
     size_t n_mismatches, mismatches_cap, n_read;
     struct readback readback;
-    int64_t repeats; // the number of published records that the job has yet to reproduce
-    int64_t surplus; // after a refusal: the published records that the database lacks
+    int64_t repeats;     // the number of published records that the job has yet to reproduce
+    int64_t n_published; // after a refusal: the published records that the database lacks
 };
 
 // Checks and claims the outputs. Call it outside of a step and before outputs_open, until it

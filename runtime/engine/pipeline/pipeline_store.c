@@ -335,7 +335,7 @@ DIRECT_WRITE(ruling_add, (r, e), struct ruling *r, struct err *e)
 DIRECT_WRITE(ruling_done, (id, result, e), int64_t id, const char *result, struct err *e)
 DIRECT_WRITE(outbox_readdress, (to, e), const struct outbox_address *to, struct err *e)
 DIRECT_WRITE(outbox_align, (to, e), const struct outbox_alignment *to, struct err *e)
-DIRECT_WRITE(repeat_strike, (r, e), struct repeat r, struct err *e)
+DIRECT_WRITE(repeat_consume, (r, e), struct repeat r, struct err *e)
 DIRECT_WRITE(undo, (id, e), int64_t id, struct err *e)
 DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
@@ -387,7 +387,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(outbox_earlier);
     WRAP(outbox_readdress);
     WRAP(outbox_align);
-    WRAP(repeat_strike);
+    WRAP(repeat_consume);
     WRAP(repeat_forget);
     WRAP(idle);
     p->store = *p->inner;

@@ -67,7 +67,7 @@ static bool keeps_results_of_clock(const struct plan *p)
     return false;
 }
 
-// Only the compiled view tells whether a lookup sees expired rows, so any such lookup counts.
+// Only the compiled view shows whether a lookup sees expired rows, so any such lookup counts.
 static bool depends_on_timing(const struct plan *p, const struct plan_node *n)
 {
     for (int i = 0; i < p->n_tables; i++)

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The numbered invariants are those of jobs/restore/restore.h.
 #include "runtime/engine/restore/lost_database.h"
 
 #include <stdio.h>
@@ -20,6 +22,7 @@
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/restore/lost_database_internal.h"
 #include "runtime/engine/restore/divergence.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/plan/effects/effects.h"
@@ -53,9 +56,9 @@ int lost_database_mark(struct store *s, const struct published_position *p, stru
     return mark(s, STATE_LOST, p->incarnation, e);
 }
 
-int lost_database_mark_unplaced(struct store *s, int shards, struct err *e)
+int lost_database_mark_no_position(struct store *s, int shards, struct err *e)
 {
-    int rc = mark(s, STATE_UNPLACED, s->incarnation, e);
+    int rc = mark(s, STATE_NO_POSITION, s->incarnation, e);
 
     return rc == 0 ? s->ops->number_put(s, NUMBER(LOST_SHARDS), shards, e) : rc;
 }
@@ -95,7 +98,7 @@ static int write_confirmed(void *arg, struct store *s, struct store_commit *c, s
 {
     const struct job *j = arg;
     const struct published_position *p = &j->lost->position;
-    int64_t bits = (p->divergence & ~(DIVERGED_MUTED | DIVERGED_PAUSED)) |
+    int64_t bits = (p->divergence & ~(DIVERGED_SUPPRESSED | DIVERGED_PAUSED)) |
                    (p->fingerprint != j->plan->fingerprint ? DIVERGED_CODE : 0);
     int rc = s->ops->number_put(s, NUMBER(DIVERGED_EARLIER), bits, e);
 
@@ -140,6 +143,7 @@ static int load_numbers(struct job *j, struct err *e)
     return 0;
 }
 
+// Checks invariant 7.
 static int load_position(struct job *j, struct err *e)
 {
     struct err why = {.text = "it is not stored here"};
@@ -156,7 +160,7 @@ static int load_position(struct job *j, struct err *e)
                           why.text, j->plan->job);
 }
 
-static int stop_unplaced(const struct job *j, struct err *e)
+static int stop_without_position(const struct job *j, struct err *e)
 {
     const char *job = j->plan->job;
     char other[ERR_TEXT_MAX] = "Restore it from a backup";
@@ -208,7 +212,7 @@ void lost_database_warn_if_possible(const struct job *j)
     for (const struct output_dest *d = o->dests; d < o->dests + o->n_dests; d++) {
         if (!shows_earlier_run(j, d))
             continue;
-        // Asked second, since another shard may begin to publish at any time. The first one warns.
+        // Tested second, since another shard may begin to publish at any time. The first one warns.
         if (plan_is_sharded(j->plan) &&
             (positions == NULL || positions->has_other_shard(positions, j->plan)))
             return;
@@ -248,8 +252,8 @@ int lost_database_load(struct job *j, struct err *e)
     if (rc != 0 || lost_database_position(j) == NULL)
         return rc;
     rc = j->store->ops->ruling_get(j->store, true, RULING_ALL_OUTPUTS, &r, e);
-    if (rc >= 0 && j->lost->state == STATE_UNPLACED && (rc == 0 || r.kind != RULING_ACCEPT))
-        return stop_unplaced(j, e);
+    if (rc >= 0 && j->lost->state == STATE_NO_POSITION && (rc == 0 || r.kind != RULING_ACCEPT))
+        return stop_without_position(j, e);
     bool is_matched = rc == 1 && r.kind != RULING_ACCEPT;
     if (rc == 1)
         rc = is_matched ? 0 : move_to(j, STATE_NONE, e);
@@ -290,11 +294,9 @@ bool lost_database_end(struct job *j)
 
 static int write_finished(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
-    int rc = s->ops->repeat_forget(s, NULL, e);
+    int rc = matching_clear(s, e);
 
     (void)arg, (void)c;
-    if (rc == 0)
-        rc = s->ops->number_put(s, NUMBER(REPEATS_LEFT), 0, e);
     return rc == 0 ? s->ops->number_put(s, NUMBER(LOST_BY_ROW), 0, e) : rc;
 }
 
@@ -352,7 +354,7 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
     int rc = commit_number(j, (struct change){NUMBER(LOST_UNREAD), max_i64(x->unread, unread)},
                            &x->unread, e);
     if (rc == 0)
-        rc = commit_number(j, (struct change){NUMBER(LOST_BY_ROW), republish_knows_rows(j->plan)},
+        rc = commit_number(j, (struct change){NUMBER(LOST_BY_ROW), matching_uses_row_ids(j->plan)},
                            &x->by_row, e);
     if (rc != 0 || x->state == STATE_CONFIRMED || !has_other_code(j))
         return rc;
@@ -483,6 +485,7 @@ int lost_database_discard(struct job *j, struct err *e)
 {
     if (lost_database_position(j) == NULL || fail_switch("loss_repeats_commands"))
         return 0;
+    ASSERT(!j->lost->is_in_mode || j->in.skips_commands); // invariant 8
     int rc = outputs_sift(&j->run.out, is_no_reply, j, e);
     return rc == 0 ? j->store->ops->number_put(j->store, NUMBER(HAS_SUPPRESSED), 1, e) : rc;
 }

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The numbered invariants are those of jobs/restore/restore.h.
 #include "runtime/engine/restore/position_recorder.h"
 
 #include "runtime/base/array.h"
@@ -52,8 +54,8 @@ static void add_counts(struct job *j, struct collection *c)
     }
 }
 
-// Encodes the position of the last commit as the note.
-static int take_note(struct job *j, struct err *e)
+// Encodes the position of the last commit as the pending one.
+static int take_position(struct job *j, struct err *e)
 {
     struct store *s = j->store;
     struct collection c = {.position = {.producer_id = s->producer_id,
@@ -65,7 +67,8 @@ static int take_note(struct job *j, struct err *e)
     int64_t repeats = 0;
     int rc = s->ops->number_get(s, NUMBER(REPEATS_LEFT), &repeats, e);
 
-    if (rc < 0 || repeats > 0) // the counts include records that the offsets do not account for
+    // Invariant 6: the counts would include records that the offsets do not account for.
+    if (rc < 0 || repeats > 0 || lost_database_position(j) != NULL)
         return rc < 0 ? rc : LEAT_EAGAIN;
     rc = s->ops->offsets(s, add_offset, &c, e);
     if (rc == 0 && j->parking.count > 0)
@@ -77,10 +80,10 @@ static int take_note(struct job *j, struct err *e)
         rc = divergence_read(j, p->deadline_clock, &p->divergence, e);
     if (rc >= 0) {
         add_counts(j, &c);
-        published_position_encode(p, &j->recorder.note);
-        j->recorder.note_row = j->relay.seen_last;
-        j->recorder.note_clock = p->deadline_clock;
-        j->recorder.note_divergence = p->divergence;
+        published_position_encode(p, &j->recorder.pending);
+        j->recorder.pending_row = j->relay.seen_last;
+        j->recorder.pending_clock = p->deadline_clock;
+        j->recorder.pending_divergence = p->divergence;
         j->recorder.records_out = j->records_out;
     }
     heap_free(p->offsets);
@@ -104,25 +107,25 @@ static int put_position(struct job *j, const struct buf *encoded)
     return rc;
 }
 
-static void store_note(struct job *j)
+static void store_pending(struct job *j)
 {
     struct position_recorder *r = &j->recorder;
     int64_t bits = 0;
 
-    if (divergence_read(j, r->note_clock, &bits, &(struct err){0}) != 0)
+    if (divergence_read(j, r->pending_clock, &bits, &(struct err){0}) != 0)
         return;
-    if ((bits & ~r->note_divergence) != 0) { // the note would undo an amendment
+    if ((bits & ~r->pending_divergence) != 0) { // it would lose a stored divergence
         r->records_out = -1;
     } else {
-        if (put_position(j, &r->note) != 0)
+        if (put_position(j, &r->pending) != 0)
             return;
         r->is_missing = false;
     }
-    buf_clear(&r->note);
+    buf_clear(&r->pending);
 }
 
 // Adds the job's divergence to the stored position, which need not wait for any outputs.
-static void amend(struct job *j)
+static void update_divergence(struct job *j)
 {
     struct position_recorder *r = &j->recorder;
     struct published_position p = {0};
@@ -171,9 +174,9 @@ static bool is_resting(struct job *j)
     return rests;
 }
 
-static bool is_note_published(const struct job *j)
+static bool is_pending_published(const struct job *j)
 {
-    return j->recorder.note.n > 0 && relay_published_row(&j->relay) >= j->recorder.note_row;
+    return j->recorder.pending.n > 0 && relay_published_row(&j->relay) >= j->recorder.pending_row;
 }
 
 static void record(struct job *j)
@@ -183,12 +186,12 @@ static void record(struct job *j)
     job_confirm(j);
     if (j->sealed.stage != STAGE_NONE)
         return;
-    if (is_note_published(j))
-        store_note(j);
-    if (j->recorder.note.n == 0 && is_outdated(j) && is_settled(j) &&
-        take_note(j, &(struct err){0}) == 0 && is_note_published(j))
-        store_note(j);
-    amend(j);
+    if (is_pending_published(j))
+        store_pending(j);
+    if (j->recorder.pending.n == 0 && is_outdated(j) && is_settled(j) &&
+        take_position(j, &(struct err){0}) == 0 && is_pending_published(j))
+        store_pending(j);
+    update_divergence(j);
 }
 
 static int64_t suspected_kinds(const struct job *j)
@@ -196,12 +199,12 @@ static int64_t suspected_kinds(const struct job *j)
     return j->recorder.suspected | (j->run.late->value > j->recorder.late ? DIVERGED_LATE : 0);
 }
 
-bool position_recorder_must_amend(const struct job *j)
+bool position_recorder_must_update(const struct job *j)
 {
     return may_record(j) && (suspected_kinds(j) & ~j->recorder.divergence) != 0;
 }
 
-void position_recorder_amend(struct job *j, int64_t suspected)
+void position_recorder_update(struct job *j, int64_t suspected)
 {
     struct position_recorder *r = &j->recorder;
 
@@ -210,8 +213,8 @@ void position_recorder_amend(struct job *j, int64_t suspected)
     r->suspected = suspected | suspected_kinds(j);
     r->late = j->run.late->value;
     // A sealed step that diverges has no outputs, so it can wait for a later turn.
-    if (position_recorder_must_amend(j) && j->sealed.stage == STAGE_NONE && !job_is_at_rest(j))
-        amend(j);
+    if (position_recorder_must_update(j) && j->sealed.stage == STAGE_NONE && !job_is_at_rest(j))
+        update_divergence(j);
 }
 
 void position_recorder_start(struct job *j)
@@ -220,7 +223,7 @@ void position_recorder_start(struct job *j)
     struct published_position stored = {0};
 
     if (r->has_started) // the job also gets ready after operator actions, which can be any cause
-        position_recorder_amend(j, INT64_MAX);
+        position_recorder_update(j, INT64_MAX);
     if (j->config.positions == NULL || j->mode.arg != NULL || r->has_started)
         return;
     r->has_started = true;
@@ -229,17 +232,17 @@ void position_recorder_start(struct job *j)
                     stored.producer_id != j->store->producer_id ||
                     stored.fingerprint != j->plan->fingerprint;
     published_position_deinit(&stored);
-    if (r->is_missing && may_record(j) && take_note(j, &(struct err){0}) == 0)
-        store_note(j);
+    if (r->is_missing && may_record(j) && take_position(j, &(struct err){0}) == 0)
+        store_pending(j);
     if (may_record(j))
-        amend(j);
+        update_divergence(j);
 }
 
 int64_t position_recorder_turn(struct job *j)
 {
     struct position_recorder *r = &j->recorder;
 
-    if (!may_record(j) || (r->note.n == 0 && !is_outdated(j) && r->commits == j->commits)) {
+    if (!may_record(j) || (r->pending.n == 0 && !is_outdated(j) && r->commits == j->commits)) {
         r->due = 0;
         return INT64_MAX;
     }
@@ -247,7 +250,7 @@ int64_t position_recorder_turn(struct job *j)
         r->due = j->ran + INTERVAL_MS;
     if (j->ran >= r->due) {
         record(j);
-        r->due = j->ran + (r->note.n == 0 && is_outdated(j) ? RETRY_MS : INTERVAL_MS);
+        r->due = j->ran + (r->pending.n == 0 && is_outdated(j) ? RETRY_MS : INTERVAL_MS);
     }
     return r->due - j->ran;
 }
@@ -256,5 +259,5 @@ void position_recorder_close(struct job *j)
 {
     if (may_record(j) && j->state != JOB_STOPPED && j->stage == STAGE_NONE)
         record(j);
-    buf_deinit(&j->recorder.note);
+    buf_deinit(&j->recorder.pending);
 }

@@ -3,8 +3,8 @@
 // A job's published position: its identity as a producer, the input offsets of one of its commits,
 // and how many records it had produced for each output partition by then. It is stored outside the
 // job database, for the case that this is lost (restore/lost_database.h). This file does no I/O.
-#ifndef LEAT_ENGINE_OUTPUT_PUBLISHED_POSITION_H
-#define LEAT_ENGINE_OUTPUT_PUBLISHED_POSITION_H
+#ifndef LEAT_ENGINE_RESTORE_PUBLISHED_POSITION_H
+#define LEAT_ENGINE_RESTORE_PUBLISHED_POSITION_H
 
 #include "runtime/base/buf.h"
 #include "runtime/engine/store.h"

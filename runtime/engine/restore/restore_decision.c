@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The numbered invariants are those of jobs/restore/restore.h.
 #include "runtime/engine/restore/restore_decision.h"
 
 #include <stdio.h>
@@ -14,11 +16,17 @@
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/restore/lost_database.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/sink_status.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { MATCH_GRACE_MS = 2000, IDLE_WAIT_MS_MAX = 600000 };
+
+bool restore_is_captured(const struct plan_source *s)
+{
+    return s->postgres.address != NULL && s->outbox.table == NULL;
+}
 
 bool restore_loses_input(const struct plan_source *s)
 {
@@ -29,18 +37,14 @@ bool restore_loses_input(const struct plan_source *s)
 
 enum restore_outputs restore_outputs_of(const struct plan *p, bool external)
 {
-    bool loses = false, is_captured = false;
+    bool loses = false;
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        if (n->kind != NODE_SOURCE)
-            continue;
-        loses = loses || restore_loses_input(&n->source);
-        is_captured =
-            is_captured || (n->source.postgres.address != NULL && n->source.outbox.table == NULL);
+        if (n->kind == NODE_SOURCE && restore_is_captured(&n->source))
+            return RESTORE_SNAPSHOT;
+        loses = loses || (n->kind == NODE_SOURCE && restore_loses_input(&n->source));
     }
-    if (is_captured)
-        return RESTORE_SNAPSHOT;
-    if (loses && !republish_knows_rows(p))
+    if (loses && !matching_uses_row_ids(p))
         return RESTORE_NO_INPUT;
     if (external && p->shard.count > 1)
         return RESTORE_SHARDS;
@@ -83,7 +87,7 @@ int restore_decision_load(struct job *j, struct err *e)
     return read_flags(j->store, &j->restore.flags, e);
 }
 
-// --- answering ---
+// --- resolving stops ---
 
 static struct decision override(enum ruling_kind kind, const char *topic, const char *reason)
 {
@@ -102,7 +106,7 @@ static bool lacks_position(const struct job *j)
     return lost != NULL ? lost->producer_id != j->store->producer_id : job_entities_is_unplaced(j);
 }
 
-static int answer_outputs(struct job *j, struct err *e)
+static int resolve_outputs(struct job *j, struct err *e)
 {
     bool external = j->config.publisher->ops->claim != NULL;
     bool matches = !lacks_position(j) && (lost_database_position(j) != NULL ||
@@ -110,14 +114,16 @@ static int answer_outputs(struct job *j, struct err *e)
     struct decision d = override(matches ? RULING_MATCH : RULING_ACCEPT, RULING_ALL_OUTPUTS,
                                  "the job database is older than its outputs");
 
-    j->restore.has_answered_outputs = true;
+    ASSERT((j->restore.flags & (RESTORE_ACCEPTED | RESTORE_NOT_OUTPUTS)) == RESTORE_ACCEPTED &&
+           !j->restore.has_resolved_outputs); // invariant 9
+    j->restore.has_resolved_outputs = true;
     trace_job(TRACE_INFO, plan_instance(j->plan), "as decided, its published records are %s",
               matches ? "matched" : "published again");
     return job_decide(j, &d, 1, j->now, e);
 }
 
 // Resumes all inputs from PostgreSQL, which share a connection and a slot.
-static int answer_inputs(struct job *j, struct err *e)
+static int resolve_inputs(struct job *j, struct err *e)
 {
     const struct plan *p = j->plan;
     struct decision *all = heap_alloc((size_t)p->n_nodes * sizeof *all);
@@ -127,7 +133,8 @@ static int answer_inputs(struct job *j, struct err *e)
         if (x->kind == NODE_SOURCE && x->source.postgres.address != NULL)
             all[n++] = override(RULING_RESUME, x->source.topic, "it was read after the backup");
     ASSERT(n > 0);
-    j->restore.has_answered_inputs = true;
+    ASSERT((j->restore.flags & RESTORE_ACCEPTED) && !j->restore.has_resolved_inputs); // invariant 9
+    j->restore.has_resolved_inputs = true;
     trace_job(TRACE_INFO, plan_instance(p), "as decided, its inputs from PostgreSQL are resumed");
     int rc = job_decide(j, all, n, j->now, e);
     heap_free(all);
@@ -157,16 +164,16 @@ static void advise(struct err *why)
         memcpy(why->text + n, advice, sizeof advice);
 }
 
-bool restore_decision_answer(struct job *j, struct err *why)
+bool restore_decision_resolve(struct job *j, struct err *why)
 {
     struct restore_decision *x = &j->restore;
-    bool outputs = why->tag == ERR_TAG_DATABASE_OLDER && !x->has_answered_outputs;
-    bool inputs = why->tag == ERR_TAG_INPUT_AHEAD && !x->has_answered_inputs;
+    bool outputs = why->tag == ERR_TAG_DATABASE_OLDER && !x->has_resolved_outputs;
+    bool inputs = why->tag == ERR_TAG_INPUT_AHEAD && !x->has_resolved_inputs;
     struct err e = {0};
 
     x->next_stop = (struct err){0};
     if (why->tag == ERR_TAG_INPUT_AHEAD && !is_decided(j, why))
-        lost_database_foresee(j, &x->next_stop);
+        lost_database_predict_stop(j, &x->next_stop);
     if (!is_decided(j, why) && is_caused_by_restore(j, why))
         advise(why);
     if (!is_decided(j, why) || !(outputs || inputs) ||
@@ -174,9 +181,9 @@ bool restore_decision_answer(struct job *j, struct err *why)
         return false;
     int rc = job_abort(j, &e);
     if (rc == 0)
-        rc = outputs ? answer_outputs(j, &e) : answer_inputs(j, &e);
+        rc = outputs ? resolve_outputs(j, &e) : resolve_inputs(j, &e);
     if (rc != 0) {
-        x->has_answered_outputs = x->has_answered_inputs = false;
+        x->has_resolved_outputs = x->has_resolved_inputs = false;
         warn_job(CODE("operation-failed"), plan_instance(j->plan), "cannot finish the restore: %s",
                  e.text);
     }
@@ -216,11 +223,9 @@ static bool may_send_later(const struct job *j)
 static int forget_repeats(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     (void)arg, (void)c;
-    int rc = s->ops->repeat_forget(s, NULL, e);
+    int rc = matching_clear(s, e);
 
-    if (rc == 0)
-        rc = s->ops->number_drop(s, NUMBER(REPEATS_OWN), e);
-    return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_LEFT), 0, e) : rc;
+    return rc == 0 ? s->ops->number_drop(s, NUMBER(REPEATS_OWN), e) : rc;
 }
 
 static int forget_own_commands(struct job *j, int64_t left, struct err *e)
@@ -263,7 +268,7 @@ static int end_matching(struct job *j, int64_t left, int64_t *wait_ms, struct er
     // A relay's remaining records are those of deleted rows. Only if values were compared too, as
     // for PostgreSQL, can one of them have been published again.
     bool by_row = restore_outputs_of(j->plan, false) == RESTORE_ROWS;
-    if (!by_row || republish_reads_history(j->plan))
+    if (!by_row || matching_reads_history(j->plan))
         trace_job(TRACE_INFO, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
     struct decision d = override(RULING_ACCEPT, RULING_ALL_OUTPUTS, reason);
     return job_decide(j, &d, 1, j->now, e);
@@ -289,9 +294,11 @@ static bool needs_decision(struct job *j)
 
 static int drop_flags(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
-    (void)arg, (void)c;
+    const struct job *j = arg;
     int rc = 0;
 
+    (void)c;
+    ASSERT(j->claim.repeats == 0 && j->mode.arg == NULL); // invariant 10
     for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
         if (number_rows[kind].deleted == DELETED_ON_RESTORE)
             rc = s->ops->number_drop(s, (struct number_key){.kind = kind}, e);
@@ -303,7 +310,7 @@ int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
     struct restore_decision *x = &j->restore;
     int64_t left = 0;
 
-    // Only a job without a backlog has heard from all its sources.
+    // Only a job without a backlog knows the state of all its sources.
     if ((x->flags == 0 && j->claim.repeats == 0) || j->state != JOB_RUNNING || !j->ready ||
         !j->nothing_left || j->uninformed || j->mode.arg != NULL || job_has_sealed_step(j) ||
         job_is_at_rest(j))
@@ -316,7 +323,8 @@ int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
     j->claim.repeats = 0;
     if (x->flags == 0 || needs_decision(j))
         return 0;
-    rc = job_transact(j, &(struct job_transaction){.now = j->now, .write = drop_flags}, e);
+    rc =
+        job_transact(j, &(struct job_transaction){.now = j->now, .write = drop_flags, .arg = j}, e);
     if (rc == 0) {
         *x = (struct restore_decision){0};
         *wait_ms = 0;
@@ -330,8 +338,8 @@ void restore_decision_report(const struct job *j, struct job_status *s)
         (struct restore_status){.flags = j->restore.flags,
                                 .is_lost = lost_database_position(j) != NULL || lacks_position(j),
                                 .lacks_position = lacks_position(j),
-                                .outputs_fit = j->ready && j->claim.repeats == 0,
-                                .published = j->claim.surplus};
+                                .outputs_are_current = j->ready && j->claim.repeats == 0,
+                                .published = j->claim.n_published};
     if (j->state == JOB_STOPPED && j->why.tag == ERR_TAG_INPUT_AHEAD)
         s->restore.next_stop = j->restore.next_stop;
     s->restore.causes_stop =

@@ -1,28 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The operator's one decision after a restore or the loss of a job database. A job meets the
-// consequences one after another, so the decision is stored first, and the job then issues each
-// override (admin_override.h) when it needs it. jobs/restore/restore_survey.h lists the worst case.
-//
-//   flags      event                                     action                    next
-//   any        `leat restore`                                                      MARKED
-//   any        `leat restore --finish --accept`          resume, accept the sinks  ACCEPTED
-//   ACCEPTED   the database is older than its outputs    match, or accept          the same
-//   ACCEPTED   a record differs from the published one   publish its key           the same
-//   ACCEPTED   PostgreSQL was read further               resume those inputs       the same
-//   ACCEPTED   idle, with records not produced again     accept                    the same
-//   any        idle, with only its own commands left     stop matching             the same
-//   any        inputs, outputs and sinks all fit                                   none
-//
-// Invariants:
-//
-//   1. Only errors with the tags of a restore are answered. Any other stops the job as usual.
-//   2. Each kind of error is answered once for each decision and opening of the job.
-//   3. The flags end with the recovery, so the decision does not cover a later failure.
-//   4. The outputs are answered only if the list had them, and a later restore undoes the decision.
-//      So does a release that does not know it, by opening the database.
-#ifndef LEAT_ENGINE_ERRORS_RESTORE_DECISION_H
-#define LEAT_ENGINE_ERRORS_RESTORE_DECISION_H
+// consequences one after another, so it issues each override (admin_override.h) when it needs it.
+// The transitions and invariants are in jobs/restore/restore.h.
+#ifndef LEAT_ENGINE_RESTORE_RESTORE_DECISION_H
+#define LEAT_ENGINE_RESTORE_RESTORE_DECISION_H
 
 #include "runtime/engine/restore/restore_state.h"
 #include "runtime/engine/store.h"
@@ -34,7 +16,7 @@ struct plan_source;
 
 struct restore_decision {
     int64_t flags;
-    bool has_answered_outputs, has_answered_inputs;
+    bool has_resolved_outputs, has_resolved_inputs;
     int64_t idle_since;   // when the job first had nothing left to do, by job.ran; 0: not yet
     struct err next_stop; // as in restore_status
 };
@@ -44,12 +26,14 @@ enum restore_outputs {
     RESTORE_MATCH,
     RESTORE_ROWS, // they are matched by the ids of their rows, some of which an outbox has removed
     // For these reasons they are published again:
-    RESTORE_SHARDS,   // an external cluster does not tell which shard has written a record
+    RESTORE_SHARDS,   // an external cluster does not report which shard has written a record
     RESTORE_SNAPSHOT, // a new snapshot of a table does not repeat its changes
     RESTORE_NO_INPUT, // their input is gone, so an equal record would be a new one
 };
 
 enum restore_outputs restore_outputs_of(const struct plan *p, bool external);
+// Tests whether the source captures the changes of a PostgreSQL table.
+bool restore_is_captured(const struct plan_source *s);
 // Tests whether the source removes what it has read, so that a restored job cannot read it again.
 bool restore_loses_input(const struct plan_source *s);
 
@@ -63,7 +47,7 @@ int restore_decision_is_stored(struct store *s, struct err *e) LEAT_CHECKED;
 int restore_decision_load(struct job *j, struct err *e) LEAT_CHECKED;
 // Issues the override for an error that would stop the job. Returns whether the job can continue.
 // If only the decision is missing, it adds that advice to the error.
-bool restore_decision_answer(struct job *j, struct err *why);
+bool restore_decision_resolve(struct job *j, struct err *why);
 // Ends the matching, and then the restore, when they are over. Call it at the end of a turn, after
 // the status was published. Lowers *wait_ms to the time at which it is due again.
 int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e) LEAT_CHECKED;

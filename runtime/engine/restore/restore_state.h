@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a job database stores, and a running job reports, about a restore that is not finished.
-// See restore/restore_decision.h.
-#ifndef LEAT_ENGINE_RESTORE_STATE_H
-#define LEAT_ENGINE_RESTORE_STATE_H
+// See jobs/restore/restore.h.
+#ifndef LEAT_ENGINE_RESTORE_RESTORE_STATE_H
+#define LEAT_ENGINE_RESTORE_RESTORE_STATE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,13 +22,13 @@ enum {
 };
 
 struct restore_status {
-    int64_t flags;        // the stored flags; 0 without the row
-    bool is_lost;         // the database replaces a lost one, and has not recovered yet
-    bool lacks_position;  // it cannot recover, because it has no published position that fits
-    bool outputs_fit;     // the job publishes, and looks for no published records
-    bool causes_stop;     // the job has stopped for a reason that the decision would resolve
-    int64_t published;    // the published records that the database lacks; 0: not known
-    struct err next_stop; // why a lost database will stop the job once its inputs are resumed
+    int64_t flags;            // the stored flags; 0 without the row
+    bool is_lost;             // the database replaces a lost one, and has not recovered yet
+    bool lacks_position;      // it cannot recover, because it has no usable published position
+    bool outputs_are_current; // the job publishes, and looks for no published records
+    bool causes_stop;         // the job has stopped for a reason that the decision would resolve
+    int64_t published;        // the published records that the database lacks; 0: not known
+    struct err next_stop;     // why a lost database will stop the job once its inputs are resumed
 };
 
 #endif

@@ -7,8 +7,8 @@
 //
 //   NONCE TOPIC END END ...     the end of each partition in the backup; 0 for further partitions
 //   0 TOPIC                     a job writes the topic, and may publish the lost records again
-#ifndef LEAT_ENGINE_SINKS_REUSED_OFFSETS_H
-#define LEAT_ENGINE_SINKS_REUSED_OFFSETS_H
+#ifndef LEAT_ENGINE_RESTORE_REUSED_OFFSETS_H
+#define LEAT_ENGINE_RESTORE_REUSED_OFFSETS_H
 
 #include "runtime/base/arena.h"
 

@@ -70,7 +70,7 @@ int restore_hold_add(struct restore_hold *h, const char *path, struct err *e)
                        path, l->cluster, r->manifest->cluster);
     for (size_t i = 0; i < l->n; i++) // this backup may have what another one lacked
         l->items[i]->is_applied = false;
-    h->restore.is_held = r->is_held || l->n > 0;
+    h->restore.has_erasures = r->has_erasures || l->n > 0;
     return 0;
 }
 
@@ -226,7 +226,7 @@ static int hold_job(struct restore_hold *h, const char *dir, struct erasure_list
     if ((all->n == 0 && !is_downstream && !restore_hold_is_set(dir, all->job)) ||
         fail_switch("restore_forgets_erasures"))
         return 0;
-    r->is_held = true;
+    r->has_erasures = true;
 
     int rc = access(earlier, F_OK) == 0 ? erasure_list_load(all, earlier, e) : 0;
     r->will_purge = r->will_purge || all->n > 0;

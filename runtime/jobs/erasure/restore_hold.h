@@ -18,7 +18,7 @@ struct restore_hold {
 
 // Reads a list, and refuses it unless it is for a job that is being restored.
 int restore_hold_add(struct restore_hold *h, const char *path, struct err *e) LEAT_CHECKED;
-// Implement restore.hold_jobs and mark_held for a restore that is part of a restore_hold.
+// Implement restore.store_erasures and mark_erasures for a restore that is part of a restore_hold.
 int restore_hold_jobs(struct restore *r, const char *dir, struct err *e) LEAT_CHECKED;
 int restore_hold_mark(struct restore *r, struct err *e) LEAT_CHECKED;
 void restore_hold_deinit(struct restore_hold *h);

@@ -149,7 +149,7 @@ static int former_shards(struct position_file *f, const struct plan *p, int64_t 
     return former;
 }
 
-// Marks the database as the replacement of a lost one. `p` is NULL if no position fits.
+// Marks the database as the replacement of a lost one. `p` is NULL if no position is usable.
 static int adopt(struct store *s, const struct published_position *p, int shards, struct err *e)
 {
     struct store_commit c = {.now = clock_wall_ms(clock_system())};
@@ -158,7 +158,7 @@ static int adopt(struct store *s, const struct published_position *p, int shards
     if (rc == 0 && p != NULL)
         rc = jobfile_set_producer(s, p->producer_id, e);
     if (rc == 0)
-        rc = p != NULL ? lost_database_mark(s, p, e) : lost_database_mark_unplaced(s, shards, e);
+        rc = p != NULL ? lost_database_mark(s, p, e) : lost_database_mark_no_position(s, shards, e);
     if (rc == 0)
         rc = s->ops->commit(s, &c, NULL, e);
     if (rc != 0)

@@ -3,8 +3,8 @@
 // The file published/JOB, which has a job's published position
 // (engine/restore/published_position.h) beside the topics, where it outlasts the job's directory.
 // Each shard has its own.
-#ifndef LEAT_JOBS_REBUILD_POSITION_FILE_H
-#define LEAT_JOBS_REBUILD_POSITION_FILE_H
+#ifndef LEAT_JOBS_RESTORE_POSITION_FILE_H
+#define LEAT_JOBS_RESTORE_POSITION_FILE_H
 
 #include "runtime/engine/restore/published_position.h"
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/restore/restore_survey.h"
+//
+// Lists what waits in one job or shard after a restore or the loss of its database.
+#include "runtime/jobs/restore/restore.h"
 
 #include <unistd.h>
 
@@ -12,7 +14,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/restore/restore_decision.h"
-#include "runtime/engine/restore/republish.h"
+#include "runtime/engine/restore/matching.h"
 #include "runtime/engine/restore/reused_offsets.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/stored_plan.h"
@@ -36,7 +38,7 @@
 
 struct step {
     const char *on, *name;
-    const char *action; // the word of the single command; NULL: the step is only acknowledged
+    const char *action; // the verb of the single command; NULL: the step is only acknowledged
     const char *effect;
     int64_t records; // the number of records concerned; 0: not known
     const char *message;
@@ -150,7 +152,7 @@ static void describe_restored(const struct walk *w, struct step *step)
             "The %s published after the backup will not be published again, unless they lack their "
             "row's id%s, or %s. A new row is withheld if it reuses the id and key of one of them "
             "before the job has caught up",
-            records, republish_reads_history(w->s->plan) ? " or get other values" : "",
+            records, matching_reads_history(w->s->plan) ? " or get other values" : "",
             w->s->external ? "others have written to their topic since"
                            : "their topic has deleted them");
     else if (how == RESTORE_MATCH)
@@ -179,7 +181,7 @@ static void survey_outputs(struct walk *w)
     struct step step = {.on = "outputs", .records = w->job.published};
 
     if (!is_older && w->job.next_stop.code == 0 &&
-        (w->job.outputs_fit || w->job.is_lost || (w->job.flags & RESTORE_WITH_TOPICS) ||
+        (w->job.outputs_are_current || w->job.is_lost || (w->job.flags & RESTORE_WITH_TOPICS) ||
          !(plan_has_outputs(p) || p->errors.dead != NULL)))
         return;
     if (w->job.is_lost)
@@ -221,14 +223,9 @@ static void survey_deadlines(struct walk *w)
 
 // --- inputs ---
 
-static bool is_captured(const struct plan_source *in)
-{
-    return in->postgres.address != NULL && in->outbox.table == NULL;
-}
-
 static bool is_read_again(const struct plan_source *in)
 {
-    return in->postgres.address != NULL && !in->postgres.polls && !is_captured(in) &&
+    return in->postgres.address != NULL && !in->postgres.polls && !restore_is_captured(in) &&
            !restore_loses_input(in) && in->outbox.after == OUTBOX_KEEP;
 }
 
@@ -240,7 +237,7 @@ static void survey_input(struct walk *w, const struct plan_source *in)
                         .effect = EFFECT_LOSES};
     bool is_kept = in->outbox.table != NULL && in->outbox.after == OUTBOX_BACKUP;
 
-    if (is_captured(in)) {
+    if (restore_is_captured(in)) {
         step.effect = EFFECT_REPEATS;
         step.message = "If its slot has advanced, the table is read again, and each row is "
                        "processed as it is now. The changes in between are not read";
@@ -281,7 +278,7 @@ static const char *new_ids(const struct walk *w, const char *sink)
     bool keeps_events = w->job.flags != 0 && !(w->job.flags & RESTORE_WITH_TOPICS);
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        if (n->kind == NODE_SOURCE && is_captured(&n->source))
+        if (n->kind == NODE_SOURCE && restore_is_captured(&n->source))
             return ", except for the rows of a captured table's new snapshot";
         if (n->kind == NODE_SOURCE && is_read_again(&n->source))
             return ", unless the outbox still uses offsets as ids";
@@ -293,8 +290,8 @@ static const char *new_ids(const struct walk *w, const char *sink)
                : NULL;
 }
 
-// Finds an input at whose reused offsets a new record cannot be told from a repeated one, or
-// changes that have no offsets.
+// Finds an input at whose reused offsets a new record cannot be distinguished from a repeated one,
+// or changes that have no offsets.
 static enum search_step step_to_reused(const struct plan *p, struct plan_edge edge, void *arg)
 {
     const struct plan_source *in = &edge.from->source;
@@ -303,7 +300,7 @@ static enum search_step step_to_reused(const struct plan *p, struct plan_edge ed
 
     if (edge.from->kind == NODE_CHANGES && edge.from->changes.latest)
         return SEARCH_FOUND;
-    if (edge.from->kind != NODE_SOURCE || in->outbox.table != NULL || is_captured(in))
+    if (edge.from->kind != NODE_SOURCE || in->outbox.table != NULL || restore_is_captured(in))
         return SEARCH_CONTINUE;
     if (w->has_event_ids && plan_is_event_topic(p, in->topic))
         return SEARCH_CONTINUE;
@@ -315,7 +312,7 @@ static enum search_step step_to_reused(const struct plan *p, struct plan_edge ed
     return r != NULL && r->nonce == 0 ? SEARCH_FOUND : SEARCH_CONTINUE;
 }
 
-// Adds a step like `step` if a new delivery of the node may get a lost one's id, and says whether.
+// Adds a step like `step` if a new delivery of the node may get a lost one's id. Returns whether.
 static bool survey_reused_ids(struct walk *w, const struct plan_node *n, struct step step)
 {
     bool keeps_topics = w->s->external || w->job.is_lost ||

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/restore/restored_offsets.h"
+//
+// Records from which offsets on the topics of a restored data directory get new records.
+#include "runtime/jobs/restore/restore.h"
 
 #include <unistd.h>
 
 #include "projections/deploy/primary_version_reader.h"
 #include "projections/restore/stored_reused_offsets.h"
+#include "runtime/backup/restore/restore.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/engine/restore/republish.h"
+//
+// The numbered invariants are those of jobs/restore/restore.h.
+#include "runtime/engine/restore/matching.h"
 
 #include <stdio.h>
 
@@ -42,7 +44,7 @@ static struct repeat repeat_of(const struct plan *p, const char *topic, int32_t 
                            bytes_is_null(value) ? 0 : (int64_t)bytes_hash(value, where)};
 }
 
-bool republish_knows_rows(const struct plan *p)
+bool matching_uses_row_ids(const struct plan *p)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->kind == NODE_SOURCE && n->source.outbox.table == NULL &&
@@ -51,12 +53,12 @@ bool republish_knows_rows(const struct plan *p)
     return true;
 }
 
-bool republish_reads_history(const struct plan *p)
+bool matching_reads_history(const struct plan *p)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->kind == NODE_SOURCE && n->source.outbox.table != NULL &&
             n->source.postgres.address != NULL)
-            return republish_knows_rows(p);
+            return matching_uses_row_ids(p);
     return false;
 }
 
@@ -86,7 +88,7 @@ static struct repeat candidate_of(struct repeat r, int64_t time)
                            (int64_t)bytes_hash(bytes_of(&time, sizeof time), (uint64_t)r.value)};
 }
 
-// Hashes the value of a record that is recognized by its row, to tell whether a repeat differs.
+// Hashes the value of a record that is recognized by its row, to detect a repeat that differs.
 static struct repeat value_of_row(struct repeat row, struct bytes value)
 {
     return (struct repeat){~row.key, (int64_t)bytes_hash(value, 0)};
@@ -101,15 +103,15 @@ static bool is_own_command(const struct plan *p, const char *topic)
 
 // --- reading back ---
 
-static int64_t wanted(const struct surplus *s)
+static int64_t wanted(const struct published_range *s)
 {
     return s->there.made - s->known;
 }
 
 // Tests whether a record may be one that the job published after its backup. librdkafka hides the
 // producer id, so on an external cluster the partition's last records are assumed to be those.
-static bool may_be_surplus(const struct readback *r, const struct surplus *s,
-                           const struct batch_header *h, int64_t offset)
+static bool may_be_in_range(const struct readback *r, const struct published_range *s,
+                            const struct batch_header *h, int64_t offset)
 {
     int64_t sequence = h->base_sequence + offset - h->base_offset;
 
@@ -119,17 +121,17 @@ static bool may_be_surplus(const struct readback *r, const struct surplus *s,
            (h->producer_id == r->producer_id && ((sequence - s->known) & INT32_MAX) < wanted(s));
 }
 
-static int note_batch(struct readback *r, const struct surplus *s, struct bytes batch,
+static int note_batch(struct readback *r, const struct published_range *s, struct bytes batch,
                       struct arena *a, struct err *e)
 {
     struct batch_record record;
     struct batch_iter it;
     bool by_row = r->by_row && !plan_is_reply_topic(r->plan, s->there.topic);
-    bool has_history = republish_reads_history(r->plan);
+    bool has_history = matching_reads_history(r->plan);
     int rc = batch_iter_init(&it, batch, BATCH_INFLATED_MAX, a, e);
 
     while (rc >= 0 && (rc = batch_iter_next(&it, &record, e)) == 1) {
-        if (!may_be_surplus(r, s, &it.header, record.offset))
+        if (!may_be_in_range(r, s, &it.header, record.offset))
             continue;
         size_t i = r->n_found + (size_t)(r->n_seen++ % wanted(s));
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
@@ -151,7 +153,7 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
     return rc;
 }
 
-static int read_some(struct readback *r, const struct surplus *s, struct err *e)
+static int read_some(struct readback *r, const struct published_range *s, struct err *e)
 {
     struct buf batches = BUF_EMPTY;
     struct batch_header h = {0};
@@ -186,7 +188,8 @@ static void stop_reading(struct readback *r)
     r->reading = false;
 }
 
-static void start_reading(struct readback *r, const struct surplus *s, int64_t start, int64_t end)
+static void start_reading(struct readback *r, const struct published_range *s, int64_t start,
+                          int64_t end)
 {
     int64_t reach = 2 * (r->end - r->from + wanted(s)) + MARKERS_EXPECTED;
 
@@ -200,7 +203,7 @@ static void start_reading(struct readback *r, const struct surplus *s, int64_t s
 }
 
 // Takes one step in reading published records back. Returns 1 while there is more to do.
-static int advance(struct readback *r, const struct surplus *s, struct err *e)
+static int advance(struct readback *r, const struct published_range *s, struct err *e)
 {
     struct source_topic topic = {0};
     int64_t start = 0, end = 0;
@@ -221,7 +224,7 @@ static int advance(struct readback *r, const struct surplus *s, struct err *e)
     if (r->next < r->end)
         return (rc = read_some(r, s, e)) == 0 ? 1 : rc;
     stop_reading(r);
-    if (r->n_seen < wanted(s) && r->from <= start && r->takes_rest)
+    if (r->n_seen < wanted(s) && r->from <= start && r->allows_gone)
         return 0;
     if (r->n_seen < wanted(s) && r->from <= start)
         return err_set(e, LEAT_ESTOPPED, "only %lld of the %lld records remain",
@@ -230,7 +233,7 @@ static int advance(struct readback *r, const struct surplus *s, struct err *e)
                                      r->n_candidates < CANDIDATES_MAX);
 }
 
-int readback_add(struct readback *r, const struct surplus *s, struct err *e)
+int readback_add(struct readback *r, const struct published_range *s, struct err *e)
 {
     int rc;
 
@@ -260,9 +263,9 @@ void readback_deinit(struct readback *r)
     *r = (struct readback){0};
 }
 
-// --- withholding ---
+// --- dropping published records ---
 
-struct withholding {
+struct matching {
     struct store *store;
     const struct plan *plan;
     int64_t left;
@@ -270,39 +273,39 @@ struct withholding {
     bool is_decided;     // whether the operator has accepted `leat restore --finish`
     int64_t n_differing; // the keys that are published again, as the operator has decided
     int64_t newest;      // REPEATS_NEWEST
-    int64_t n_later;     // the withheld records with a later timestamp
+    int64_t n_later;     // the dropped records with a later timestamp
     char later[200];     // the cause of the first of those
-    int64_t n_reused;    // the records that are withheld for their row's id, with another value
+    int64_t n_reused;    // the records that are dropped for their row's id, with another value
     char reused[200];    // the cause of the first such record
-    bool knows_rows, has_history;
+    bool uses_row_ids, has_history;
     struct arena arena;
 };
 
-static int strike_row(struct withholding *w, const struct outbox_row *row, struct err *e)
+static int consume_row(struct matching *w, const struct outbox_row *row, struct err *e)
 {
     struct batch_record record = {
         .key = row->key, .value = row->value, .headers = row->headers, .n_headers = row->n_headers};
     struct repeat r = repeat_of_row(w->has_history, (const char *)row->topic.p, &record, &w->arena);
 
     arena_reset(&w->arena);
-    int rc = r.key != 0 ? w->store->ops->repeat_strike(w->store, r, e) : 0;
+    int rc = r.key != 0 ? w->store->ops->repeat_consume(w->store, r, e) : 0;
     if (rc != 1 || w->has_history)
         return rc;
-    rc = w->store->ops->repeat_strike(w->store, value_of_row(r, row->value), e);
+    rc = w->store->ops->repeat_consume(w->store, value_of_row(r, row->value), e);
     if (rc == LEAT_EFORK && w->n_reused++ == 0)
         (void)snprintf(w->reused, sizeof w->reused, "%.*s", BYTES_FMT(row->cause));
     return rc < 0 && rc != LEAT_EFORK ? rc : 1;
 }
 
-// Strikes the record out, and its candidate. Returns what store_ops.repeat_strike does.
-static int strike(struct withholding *w, struct repeat r, int64_t time, struct err *e)
+// Deletes the record's hash and its candidate (invariant 5). Returns what repeat_consume does.
+static int consume(struct matching *w, struct repeat r, int64_t time, struct err *e)
 {
     struct store *s = w->store;
-    int exact = s->ops->repeat_strike(s, candidate_of(r, time), e);
+    int exact = s->ops->repeat_consume(s, candidate_of(r, time), e);
 
     if (exact < 0 && exact != LEAT_EFORK)
         return exact;
-    int rc = s->ops->repeat_strike(s, r, e);
+    int rc = s->ops->repeat_consume(s, r, e);
     return exact == 1 && (rc == 0 || rc == LEAT_EFORK) ? 1 : rc;
 }
 
@@ -315,20 +318,20 @@ static int forget_key(struct store *s, int64_t key, struct err *e)
 
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 {
-    struct withholding *w = arg;
+    struct matching *w = arg;
     const char *topic = (const char *)row->topic.p;
     struct repeat repeat = repeat_of(w->plan, topic, row->partition, row->key, row->value);
     struct bytes id = delivery_reply_id(row->value);
-    int rc = w->knows_rows ? strike_row(w, row, e) : 0;
+    int rc = w->uses_row_ids ? consume_row(w, row, e) : 0;
     bool is_by_row = rc == 1;
 
     if (rc == 0 && w->left > 0)
-        rc = strike(w, repeat, row->time, e);
+        rc = consume(w, repeat, row->time, e);
     // Release 0.2.0 stored such a hash for any record that begins like a reply.
     if ((rc == 0 || rc == LEAT_EFORK) && !bytes_is_null(id)) {
-        int struck = w->store->ops->repeat_strike(w->store, repeat_of_reply(topic, id), e);
+        int consumed = w->store->ops->repeat_consume(w->store, repeat_of_reply(topic, id), e);
 
-        rc = struck != 0 ? struck : rc;
+        rc = consumed != 0 ? consumed : rc;
     }
     w->left -= rc == 1;
     w->own -= rc == 1 && w->own > 0 && is_own_command(w->plan, topic);
@@ -348,14 +351,14 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
         topic, BYTES_FMT(row->cause), w->plan->job);
 }
 
-int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
-                       struct err *e)
+int matching_drop_published(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
+                            struct err *e)
 {
-    struct withholding w = {.store = s,
-                            .plan = p,
-                            .newest = INT64_MAX,
-                            .knows_rows = republish_knows_rows(p),
-                            .has_history = republish_reads_history(p)};
+    struct matching w = {.store = s,
+                         .plan = p,
+                         .newest = INT64_MAX,
+                         .uses_row_ids = matching_uses_row_ids(p),
+                         .has_history = matching_reads_history(p)};
     int rc = restore_decision_is_stored(s, e);
 
     w.is_decided = rc == 1;
@@ -395,10 +398,17 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_LEFT), w.left, e) : rc;
 }
 
-int republish_excuse_letter(struct run *r, const struct parked_row *row, struct err *e)
+int matching_clear(struct store *s, struct err *e)
+{
+    int rc = s->ops->repeat_forget(s, NULL, e);
+
+    return rc == 0 ? s->ops->number_put(s, NUMBER(REPEATS_LEFT), 0, e) : rc;
+}
+
+int matching_forget_dead_letter(struct run *r, const struct parked_row *row, struct err *e)
 {
     struct outputs_mark before = outputs_mark(&r->out);
-    struct withholding w = {.store = r->store};
+    struct matching w = {.store = r->store};
     int rc = r->store->ops->number_get(r->store, NUMBER(REPEATS_LEFT), &w.left, e);
 
     if (rc == 1 && w.left > 0 && (rc = dead_letter_add(r, row, e)) == 0 && r->out.n > before.n) {
@@ -408,7 +418,7 @@ int republish_excuse_letter(struct run *r, const struct parked_row *row, struct 
         struct repeat repeat =
             repeat_of(r->plan, r->plan->errors.dead, partition, letter.key, letter.value);
 
-        rc = strike(&w, repeat, letter.time, e);
+        rc = consume(&w, repeat, letter.time, e);
         outputs_undo(&r->out, before);
         if (rc == 1)
             rc = r->store->ops->number_put(r->store, NUMBER(REPEATS_LEFT), w.left - 1, e);
@@ -416,7 +426,7 @@ int republish_excuse_letter(struct run *r, const struct parked_row *row, struct 
     return rc < 0 && rc != LEAT_EFORK ? rc : 0;
 }
 
-void republish_warning(struct store *s, const char *job, char *out, size_t size)
+void matching_warning(struct store *s, const char *job, char *out, size_t size)
 {
     int64_t left = 0;
 

@@ -5,17 +5,12 @@
 // stores their hashes in its database, and deletes one hash for each record that it produces again,
 // in that step's transaction.
 //
-//   a record that the job produces                     is
-//   has the key and the value of a remaining hash      not published
-//   has the key of one, but a different value          a reason to stop: the two runs differ
-//   has another key                                    published
+// A record with the key of a remaining hash but another value stops the job, since the two runs
+// differ. After `leat restore --finish`, it and the later records of its key are published instead.
 //
-// After `leat restore --finish`, a difference stops nothing: that record and the later ones of its
-// key are published.
-//
-// An external cluster does not tell who has written a record, so all records that are newer than
+// An external cluster does not report who has written a record, so all records that are newer than
 // the database become candidates. A candidate must also have the same timestamp, and no more
-// records are withheld than the job has published. A withheld record that is later than all
+// records are dropped than the job has published. A dropped record that is later than all
 // published ones may be a new one, or have its time from the clock: the job warns.
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
@@ -25,19 +20,19 @@
 //
 // A job without input topics produces again only the records of the rows that its outboxes still
 // have, so the above would stop it. It recognizes those records by their header `id`, which is the
-// row's, and publishes all others. It warns if a withheld record has another value than before.
+// row's, and publishes all others. It warns if a dropped record has another value than before.
 //
 // Skipping a number of records would not be enough: the second run may merge partitions in another
 // order, and new input may be interleaved with the old.
-#ifndef LEAT_ENGINE_OUTPUT_REPUBLISH_H
-#define LEAT_ENGINE_OUTPUT_REPUBLISH_H
+#ifndef LEAT_ENGINE_RESTORE_MATCHING_H
+#define LEAT_ENGINE_RESTORE_MATCHING_H
 
 #include "runtime/engine/output/outputs.h"
 
 struct run;
 
 // The records of an output partition, from `known` to `there.made`, that a restored database lacks.
-struct surplus {
+struct published_range {
     struct publisher_mark there;
     int64_t known;
 };
@@ -48,8 +43,8 @@ struct readback {
     const struct plan *plan;
     struct source *source;
     int64_t producer_id;
-    bool takes_rest; // records that a topic no longer has are counted in n_gone, and are no error
-    bool by_row;     // records are recognized by their rows; those without an id count as gone
+    bool allows_gone; // records that a topic no longer has are counted in n_gone, and are no error
+    bool by_row;      // records are recognized by their rows; those without an id count as gone
     bool also_by_value; // with by_row: those without an id are recognized as in any other job
     int64_t n_gone;
     int64_t n_own;  // how many of `found` are commands for the job's own entities
@@ -63,33 +58,35 @@ struct readback {
     size_t n_candidates, candidates_cap;
     size_t n_earlier_candidates; // those of the partitions that have been read
     bool has_seen_older;         // the reading has begun before the first candidate
-    // The partition being read. If offsets `from` to `end` hold too few records, `from` is lowered.
+    // The partition being read. If offsets `from` to `end` have too few records, `from` is lowered.
     struct source_partition *log;
     bool reading;
     int64_t from, next, end, n_seen;
 };
 
 // Tests whether the job reads only outboxes and PostgreSQL.
-bool republish_knows_rows(const struct plan *p);
+bool matching_uses_row_ids(const struct plan *p);
 // Tests whether such a job has an outbox in PostgreSQL, whose rows have no place in a published
-// position. Up to REPUBLISH_HISTORY_MAX records of each partition are then read back.
-bool republish_reads_history(const struct plan *p);
-enum { REPUBLISH_HISTORY_MAX = 1000 * 1000 };
+// position. Up to MATCHING_HISTORY_MAX records of each partition are then read back.
+bool matching_reads_history(const struct plan *p);
+enum { MATCHING_HISTORY_MAX = 1000 * 1000 };
 
 // Reads the records of `s` and adds their hashes to r->found. Returns LEAT_ESTOPPED if the topic no
 // longer has them all. After any other error, call the function again with the same `s`.
-int readback_add(struct readback *r, const struct surplus *s, struct err *e) LEAT_CHECKED;
+int readback_add(struct readback *r, const struct published_range *s, struct err *e) LEAT_CHECKED;
 void readback_deinit(struct readback *r);
 
 // Removes already published records from a step's outputs. Sets *left to the number of published
 // records that the job had yet to reproduce before this step.
-int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
-                       struct err *e) LEAT_CHECKED;
+int matching_drop_published(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
+                            struct err *e) LEAT_CHECKED;
+// Deletes all hashes, which ends the matching. Needs an open transaction.
+int matching_clear(struct store *s, struct err *e) LEAT_CHECKED;
 // Stops waiting for the dead letter of a kept record, if one was published before the restore. The
 // record has since been skipped or edited, so it does not fail again.
-int republish_excuse_letter(struct run *r, const struct parked_row *row,
-                            struct err *e) LEAT_CHECKED;
+int matching_forget_dead_letter(struct run *r, const struct parked_row *row,
+                                struct err *e) LEAT_CHECKED;
 // Formats a warning if a restored job has read all input without reproducing all published records.
-void republish_warning(struct store *s, const char *job, char *out, size_t size);
+void matching_warning(struct store *s, const char *job, char *out, size_t size);
 
 #endif
