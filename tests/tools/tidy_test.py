@@ -100,7 +100,20 @@ def catalogue(row='"a-code", WARNING, 0, EACH', use='"a-code"', entry="It is so.
             "tests/diagnostics.txt": f"{test}\n"}
 
 
+def numbers(code, path=LOG):
+    return {"runtime/engine/numbers.def": f'{SPDX}X(LATE, "late")\n', path: f"char *s = {code};\n"}
+
+
 CASES = {
+    "SQL for the stored numbers":
+        (numbers('"DELETE FROM _leat_numbers"'), "a.c:2: has SQL for _leat_numbers"),
+    "SQL for the stored numbers in a test": (numbers('"DELETE FROM _leat_numbers"', TEST), None),
+    "the name of the table of numbers": (numbers('f("_leat_numbers", "in `_leat_numbers`")'), None),
+    "a declared kind of number": (numbers('NUMBER_SQL("main", LATE, "NULL")'), None),
+    "an undeclared kind of number":
+        (numbers('NUMBER_SQL("main", EARLY, "NULL")'), "a.c:2: EARLY is no kind of number"),
+    "an undeclared kind of number that is written":
+        (numbers('NUMBER_PUT_SQL(EARLY, "NULL")'), "a.c:2: EARLY is no kind of number"),
     "early return": ({"runtime/api/a.c": "int f(void)\n{\n    TRY(g());\n}\n"}, None),
     "early return in a lower layer": ({LOG: "int f(void)\n{\n    TRY(g());\n}\n"}, "uses TRY"),
     "early return and a mutex": (
@@ -412,6 +425,32 @@ class Rules(unittest.TestCase):
         code, out, _ = self.with_budget(10, "5 lines runtime/log")
         self.assertEqual(code, 1)
         self.assertIn("runtime/app:0: lines 10: delete code, or set its budget", out)
+
+    def check_count(self, files, rule, count):
+        """The rule counts `count`, which may not rise, and which --update follows down."""
+        def with_entry(allowed, *options):
+            entry = {"tests/tools/tidy.ratchet": f"{allowed} {rule} .\n"}
+            return run(good_tree() | files | entry, *options)
+
+        self.assertIn("; 0 findings", with_entry(count)[1])
+        self.assertIn(f"has {rule} {count} now, not {count + 1}", with_entry(count + 1)[1])
+        code, out, kept = with_entry(count + 1, "--update")
+        self.assertEqual((code, kept), (0, f"{count} {rule} .\n"), out)
+        code, out, kept = with_entry(count - 1, "--update")
+        self.assertEqual((code, kept), (1, f"{count - 1} {rule} .\n"), out)
+        self.assertIn(f"{rule} grew to {count} (tolerated: {count - 1})", out)
+
+    def test_bind_calls_do_not_rise(self):
+        calls = "int x = db_bind_int(s) + db_bind_text(s); // db_bind_null(s)\n"
+        self.check_count({LOG: "void db_bind_int(int s);\n" + calls, TEST: calls}, "bind-calls", 2)
+
+    def test_single_user_headers_do_not_rise(self):
+        # main.c includes each of HEADERS. Only log.h gets a second user that counts, and a.h has
+        # one user besides its own file.
+        files = {LOG: '#include "runtime/log/a.h"\n#include "runtime/log/log.h"\n',
+                 "runtime/log/a.h": "", "runtime/cli/a.c": '#include "runtime/log/a.h"\n',
+                 TEST: '#include "runtime/io/fs.h"\n'}
+        self.check_count(files, "single-user-headers", len(HEADERS))
 
     def test_ratchet_line_is_malformed(self):
         code, out, _ = self.ratchet(20, "some words")
