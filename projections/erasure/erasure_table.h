@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The table _leat_erasures, which a database gets with its first erasure.
-#ifndef LEAT_PROJECTIONS_ERASURE_TABLE_H
-#define LEAT_PROJECTIONS_ERASURE_TABLE_H
+#ifndef LEAT_PROJECTIONS_ERASURE_ERASURE_TABLE_H
+#define LEAT_PROJECTIONS_ERASURE_ERASURE_TABLE_H
 
 #include "runtime/db/db.h"
 #include "runtime/plan/erasure/erasure.h"

@@ -197,12 +197,12 @@ static bool is_expired(struct slice *x, int64_t end)
 // may have expired, and a later write may have ended the open one.
 static bool has_versions_of(struct slice *x, enum statement side, int64_t until)
 {
-    bool stored = first(x, STORED, until), made = first(x, side, until);
+    bool stored = first(x, STORED, until), replayed = first(x, side, until);
 
-    while (stored && made &&
+    while (stored && replayed &&
            rows_equal(x, STORED, side, x->of->n_columns - (x->at[side].to == HISTORY_FOREVER))) {
         stored = next(x, STORED);
-        made = next(x, side);
+        replayed = next(x, side);
     }
     return !stored;
 }

@@ -14,8 +14,8 @@
 //
 // A deleted row keeps a zero-length version while a late write could bring it back, unless its key
 // depends on an erased field. The write log has only keys, so it changes only with a deletion.
-#ifndef LEAT_PROJECTIONS_TABLES_HISTORY_PURGE_H
-#define LEAT_PROJECTIONS_TABLES_HISTORY_PURGE_H
+#ifndef LEAT_PROJECTIONS_ERASURE_HISTORY_PURGE_H
+#define LEAT_PROJECTIONS_ERASURE_HISTORY_PURGE_H
 
 #include "runtime/engine/store.h"
 

@@ -307,7 +307,7 @@ static int run(const struct command *c, int argc, char **argv)
     if (rc == EXIT_OK && args_has(&a, "--help")) {
         help_command(c);
     } else if (rc == EXIT_OK &&
-             (!c->shows_job_data || (rc = erasure_command_check_hold(&a)) == EXIT_OK)) {
+             (!c->shows_job_data || (rc = erasure_command_check_quarantine(&a)) == EXIT_OK)) {
         rc = c->run(&a);
         if (rc == EXIT_OK || !args_has(&a, "--json")) // a JSON error is alone on standard error
             warn_of_ignored_options(&a);

@@ -22,7 +22,7 @@
 #include "runtime/server/first_start.h"
 #include "runtime/server/monitor/id_reuse.h"
 #include "runtime/server/level_control.h"
-#include "runtime/server/erasure/purge_files.h"
+#include "runtime/server/erasure/purge_stages.h"
 #include "runtime/server/registry/schema_change_job_impact.h"
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/server/registry/embedded_schema_registry.h"

@@ -34,7 +34,7 @@ struct restore {
     // Writes RESTORE_OFFSETS_FILE, which needs the jobs' plans
     // (runtime/jobs/restore/restored_offsets.h).
     int (*record_offsets)(const struct restore *r, struct metadata *m, struct err *e);
-    // Stores erasures in the jobs that were extracted into `dir` (jobs/erasure/restore_hold.h), and
+    // Stores erasures in the jobs that were extracted into `dir` (restore_quarantine.h), and
     // sets `is_held` if there are any. The caller sets it beforehand if it knows of some.
     int (*hold_jobs)(struct restore *r, const char *dir, struct err *e);
     // Writes the markers that show the loss of those erasures, once the jobs are in place.

@@ -1,7 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Redaction of stored records (docs/develop/erasure.md). The functions block, so the broker's loop
+// Redaction of stored records (jobs/erasure/erasure.h). The functions block, so the broker's loop
 // must not call them. Repeating a call changes nothing.
+//
+// Redactions name offsets, and are part of the metadata. So the broker needs no knowledge of jobs,
+// and a node has the current ones before it leads. Nothing on disk marks a segment as redacted, so
+// an outdated segment, a node that returns and a repaired copy are the same case as the first pass.
+//
+//   one pass         A new list delays the rewriting of its partition until a purge's stage
+//                    `topics`, or for an hour.
+//   reused offsets   A redaction has leader epochs. A single server raises its epoch at the start
+//                    if one ends after its partition.
+//   commands         A range moves the start, and empties the batches below it. A restored job
+//                    passes over that gap.
+//   followers        After a start, a change of leader or a pause, the first fetch from a follower
+//                    waits for a barrier. A node that is cut off serves until its lease lapses.
+//   unread events    A job never reads aborted or deleted events, so a purge blanks the aborted
+//                    ones, and removes the bytes below the topic's start.
+//   files set aside  `*.truncated` files, and those in `damaged/` once the node is in sync, are
+//                    deleted, which is logged, unless they begin after all redacted offsets and
+//                    epochs.
+//   damaged epochs   No checksum covers a batch's epoch, so it is compared with the partition's
+//                    list of epochs. A replica that differs is repaired.
+//   failures         A damaged segment or a full disk is reported, in a cluster after 30 seconds.
+//                    The node keeps trying.
+//   the limit        At 16 MiB of lists, about a million records, a purge waits until every node
+//                    has applied them, and drops the older half. Erasure's invariant 5 ends for
+//                    those.
 #ifndef LEAT_BROKER_STORAGE_REDACTIONS_H
 #define LEAT_BROKER_STORAGE_REDACTIONS_H
 

@@ -44,7 +44,7 @@ struct purge_command {
     bool has_preview, has_responded, may_retry;
     struct purge_report report; // the sum of the settled shards
     struct progress bar;
-    char said[ERR_TEXT_MAX];
+    char last_waiting[ERR_TEXT_MAX];
 };
 
 // --- requests ---
@@ -73,11 +73,11 @@ static int send_request(struct purge_command *c, struct api_client *q, int shard
 }
 
 // Prints a line of progress, unless it is the same as the last one.
-static void say(struct purge_command *c, const char *text, const char *advice)
+static void print_waiting(struct purge_command *c, const char *text, const char *advice)
 {
-    if (text[0] == 0 || strcmp(text, c->said) == 0)
+    if (text[0] == 0 || strcmp(text, c->last_waiting) == 0)
         return;
-    snprintf(c->said, sizeof c->said, "%s", text);
+    snprintf(c->last_waiting, sizeof c->last_waiting, "%s", text);
     progress_erase(&c->bar);
     terminal_printf(stderr, "leat purge: waiting: %s\n", text);
     fputs(advice, stderr);
@@ -114,7 +114,7 @@ static int poll_shard(struct purge_command *c, struct api_client *q, int shard, 
 }
 
 // Polls the unsettled shards, and points *first to the first that remains. It finds the server
-// anew, since a restart changes the token and perhaps the port.
+// again, since a restart changes the token and perhaps the port.
 static int poll_shards(struct purge_command *c, const struct purge_state **first, struct err *e)
 {
     SCOPED(api_client_close) struct api_client q = {0};
@@ -135,7 +135,7 @@ static int poll_shards(struct purge_command *c, const struct purge_state **first
 static int run_phase(struct purge_command *c, enum phase phase, struct err *e)
 {
     const atomic_bool *interrupted = interrupt_catch(5);
-    int64_t heard_ms = clock_mono_ms(clock_system());
+    int64_t responded_ms = clock_mono_ms(clock_system());
     const struct purge_state *s;
     int rc;
 
@@ -153,15 +153,15 @@ static int run_phase(struct purge_command *c, enum phase phase, struct err *e)
             break;
         }
         if (rc == 0)
-            heard_ms = clock_mono_ms(clock_system());
-        else if (!c->may_retry || clock_mono_ms(clock_system()) - heard_ms > SILENCE_MS)
+            responded_ms = clock_mono_ms(clock_system());
+        else if (!c->may_retry || clock_mono_ms(clock_system()) - responded_ms > SILENCE_MS)
             break;
         if (pause_ms < POLL_MS_MAX) // a short wait is not worth a line
             pause_ms += POLL_MS_MIN;
         else if (rc == 0 && purge_stage_is_open(s->stage) && s->error[0] != 0)
-            say(c, s->error, RETRY_ADVICE);
+            print_waiting(c, s->error, RETRY_ADVICE);
         else
-            say(c, rc != 0 ? e->text : s->waiting, "");
+            print_waiting(c, rc != 0 ? e->text : s->waiting, "");
         if (rc == 0 && purge_stage_is_open(s->stage)) {
             c->bar.what = purge_stage_name(s->stage);
             c->bar.total = s->total;

@@ -10,7 +10,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/erasure/erasure_export.h"
-#include "runtime/jobs/erasure/restore_hold.h"
+#include "runtime/jobs/erasure/restore_quarantine.h"
 
 static int export_from_server(const struct args *a, struct erasure_list *l, struct buf *out,
                               struct err *e)
@@ -63,14 +63,15 @@ int erasure_command_export(const struct args *a)
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
-static bool job_is_held(const char *dir, const char *job)
+static bool job_is_quarantined(const char *dir, const char *job)
 {
     SCOPED(arena_deinit) struct arena a = {0};
     const char *lost = NULL;
-    bool is_held = restore_hold_is_set(dir, job) ||
-                   (restore_hold_find_lost(dir, job, &a, &lost, NULL) == 0 && lost != NULL);
+    bool is_quarantined =
+        restore_quarantine_is_set(dir, job) ||
+        (restore_quarantine_find_lost(dir, job, &a, &lost, NULL) == 0 && lost != NULL);
 
-    return is_held;
+    return is_quarantined;
 }
 
 int erasure_command_release(const struct args *a)
@@ -79,7 +80,7 @@ int erasure_command_release(const struct args *a)
     char *path = heap_printf(PATH_LOCK, dir);
     struct db_lock lock = {.fd = -1};
     struct err e = {0};
-    int rc = datadir_is_held(fs_posix(), dir) && (job == NULL || job_is_held(dir, job))
+    int rc = datadir_is_held(fs_posix(), dir) && (job == NULL || job_is_quarantined(dir, job))
                  ? db_lock_acquire(&lock, path, &e)
                  : err_set(&e, LEAT_ENOTFOUND, "%s has no restored erasures that wait",
                            job != NULL ? job : dir);
@@ -87,7 +88,7 @@ int erasure_command_release(const struct args *a)
     if (rc == 0)
         rc = datadir_check(fs_posix(), dir, &e);
     if (rc > 0)
-        rc = restore_hold_end(dir, job, &e);
+        rc = restore_quarantine_end(dir, job, &e);
     db_lock_release(&lock);
     heap_free(path);
     if (rc != 0)
@@ -99,7 +100,7 @@ int erasure_command_release(const struct args *a)
     return EXIT_OK;
 }
 
-int erasure_command_check_hold(const struct args *a)
+int erasure_command_check_quarantine(const struct args *a)
 {
     struct err e = {0};
 

@@ -25,7 +25,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/replication/replicated_directory.h"
 #include "runtime/cli/erasure/erasure_commands.h"
-#include "runtime/jobs/erasure/restore_hold.h"
+#include "runtime/jobs/erasure/restore_quarantine.h"
 
 enum { EXIT_NO_BACKUP = 5 };
 
@@ -515,19 +515,19 @@ static void append_restored(const struct restore *r, struct buf *out)
 // Runs the restore with the lists of --erasures, which are checked first.
 static int restore_with_erasures(const struct args *a, struct restore *r, struct err *e)
 {
-    struct restore_hold h = {.restore = *r};
+    struct restore_quarantine h = {.restore = *r};
     int rc = 0;
 
-    h.restore.hold_jobs = restore_hold_jobs;
-    h.restore.mark_held = restore_hold_mark;
+    h.restore.hold_jobs = restore_quarantine_jobs;
+    h.restore.mark_held = restore_quarantine_mark;
     for (size_t i = 0; rc == 0 && args_nth(a, "--erasures", i) != NULL; i++)
-        rc = restore_hold_add(&h, args_nth(a, "--erasures", i), e);
+        rc = restore_quarantine_add(&h, args_nth(a, "--erasures", i), e);
     if (rc == 0)
         rc = run_restore(&h.restore, e);
     if (rc == 0)
         terminal_write(stderr, buf_bytes(&h.warnings));
     *r = h.restore;
-    restore_hold_deinit(&h);
+    restore_quarantine_deinit(&h);
     return rc;
 }
 

@@ -20,9 +20,9 @@ static bool count_untrimmed(struct pg_receiver *f, int64_t *untrimmed)
         if (f->purge.state == SPOOL_PURGE_IDLE || s->purge_end == 0)
             s->purge_end = s->committed > 0 ? s->committed : s->stream.end;
         int64_t left = max_i64(min_i64(s->purge_end, s->stream.end) - s->stream.trimmed, 0);
-        bool is_held = f->clean_error[0] != 0 || s->plan->outbox.after == OUTBOX_BACKUP;
+        bool keeps_records = f->clean_error[0] != 0 || s->plan->outbox.after == OUTBOX_BACKUP;
 
-        if (s->stream.end > 0 && (is_stuck || (is_held && !s->stream.keyed)))
+        if (s->stream.end > 0 && (is_stuck || (keeps_records && !s->stream.keyed)))
             *untrimmed += left;
         else if (s->stream.end == 0 || left > 0) // the end is 0 until the spool has been opened
             is_settled = false;

@@ -4,13 +4,13 @@
 // so that PostgreSQL never waits for it, and so that it works while PostgreSQL is down.
 //
 //   state      waits until                                            next state
-//   IDLE       a purge asks                                           TRIMMING
+//   IDLE       a purge begins                                         TRIMMING
 //   TRIMMING   the processed records are trimmed, or cannot be        REWRITING
 //   REWRITING  the session has ended, and the file is rewritten       EMPTYING; ENDED on failure
-//   EMPTYING   no reader holds the WAL; changes arrive meanwhile      ENDED
+//   EMPTYING   no reader needs the WAL; changes arrive meanwhile      ENDED
 //   ENDED      the purge has taken the result                         IDLE
-#ifndef LEAT_CONNECT_POSTGRES_SPOOL_PURGE_H
-#define LEAT_CONNECT_POSTGRES_SPOOL_PURGE_H
+#ifndef LEAT_CONNECT_ERASURE_SPOOL_PURGE_H
+#define LEAT_CONNECT_ERASURE_SPOOL_PURGE_H
 
 #include "runtime/db/db.h"
 
@@ -30,8 +30,8 @@ struct spool_purge {
     struct err result; // the receiver's thread writes it before ENDED
 };
 
-// Begins or polls a purge, on the job's thread. LEAT_EAGAIN says what it waits for. Otherwise sets
-// `untrimmed` to the number of processed records that have stayed. A preview only predicts that.
+// Begins or polls a purge, on the job's thread. LEAT_EAGAIN reports what it waits for. Otherwise
+// sets `untrimmed` to the number of processed records that stay. A preview only predicts that.
 int spool_purge_poll(struct pg_receiver *f, bool is_preview, int64_t *untrimmed,
                      struct err *e) LEAT_CHECKED;
 // These two do the work that is due, on the receiver's thread. `db` is the session's spool.

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A job's erasures: the rows of _leat_erasures (docs/develop/erasure.md). Functions that take a job
+// A job's erasures: the rows of _leat_erasures (jobs/erasure/erasure.h). Functions that take a job
 // run on its thread, between turns.
-#ifndef LEAT_ENGINE_ENTITIES_ERASURES_H
-#define LEAT_ENGINE_ENTITIES_ERASURES_H
+#ifndef LEAT_ENGINE_ERASURE_ERASURES_H
+#define LEAT_ENGINE_ERASURE_ERASURES_H
 
 #include "runtime/plan/erasure/erasure.h"
 

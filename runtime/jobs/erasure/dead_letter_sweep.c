@@ -26,6 +26,7 @@ struct letters {
     struct sweep *sweep;
     struct broker *broker;
     struct hashmap parked; // the positions of the records whose letters stay
+    struct err *e;
     struct redaction_order order;
     int64_t offsets[ORDER_OFFSETS_MAX];
 };
@@ -39,23 +40,18 @@ static struct bytes position_of(struct sweep *s, const struct parked_row *r)
                                   (long long)r->offset, BYTES_FMT(sink)));
 }
 
-static int load_parked(struct letters *l, struct err *e)
+static int add_parked(void *letters, struct db_stmt *row)
 {
+    struct letters *l = letters;
     struct sweep *s = l->sweep;
-    struct db_stmt *row = NULL;
-    int rc = db_prepare(s->reader, "SELECT * FROM _leat_parked WHERE state <> 'skipped'", &row, e);
+    struct row_edit x = {.db = s->reader, .row = row};
+    struct parked_row r = parked_read(row);
+    struct batch_record record = {.headers = r.headers, .n_headers = r.n_headers};
 
-    while (rc == 0 && (rc = db_next(row, e)) == 1) {
-        struct row_edit x = {.db = s->reader, .row = row};
-        struct parked_row r = parked_read(row);
-        struct batch_record record = {.headers = r.headers, .n_headers = r.n_headers};
-
-        arena_reset(&s->arena);
-        rc = s->purge->is_preview ? rule_for_parked(s, &x, e) : 0;
-        if (x.changed == 0 && bytes_is_null(sweep_header(s, &record, REDACTED_HEADER)))
-            hashmap_put(&l->parked, position_of(s, &r), l);
-    }
-    db_stmt_free(row);
+    arena_reset(&s->arena);
+    int rc = s->purge->is_preview ? rule_for_parked(s, &x, l->e) : 0;
+    if (x.changed == 0 && bytes_is_null(sweep_header(s, &record, REDACTED_HEADER)))
+        hashmap_put(&l->parked, position_of(s, &r), l);
     return rc;
 }
 
@@ -92,7 +88,7 @@ static int count_parts(struct sweep *s, const struct batch_record *r,
 enum verdict { STAYS, IS_BLANKED, IS_OF_OTHER_SHARD };
 
 // Returns the verdict on one of the job's letters, or an error.
-static int judge(struct letters *l, const struct batch_record *r, struct err *e)
+static int classify_letter(struct letters *l, const struct batch_record *r, struct err *e)
 {
     static const char reads[] =
         "SELECT max(partition = ?2) FROM _leat_offsets WHERE topic = ?1 AND ?3 >= 0 GROUP BY topic";
@@ -107,7 +103,7 @@ static int judge(struct letters *l, const struct batch_record *r, struct err *e)
     int64_t is_ours = 1;
     int rc = 1;
 
-    if (s->plan->shard.count > 1) // the letter of a timer or a window does not tell its shard
+    if (s->plan->shard.count > 1) // the letter of a timer or a window does not name its shard
         rc = db_query_number(s->reader, reads,
                              DB_ARGS(db_text(row.topic), db_int(row.partition), db_int(row.offset)),
                              &is_ours, e);
@@ -128,6 +124,7 @@ static int submit(struct letters *l, struct err *e)
     int rc = 0;
 
     if (l->order.n_offsets > 0 && !l->sweep->purge->is_preview) {
+        purge_assert_may_change(l->sweep->purge);
         rc = purge_confirm(l->sweep->purge, e);
         if (rc == 0)
             rc = broker_redact(l->broker, &l->order, e);
@@ -144,7 +141,7 @@ static int sweep_letter(struct letters *l, const struct batch_record *r, struct 
     // A letter that is blank already has no message.
     bool is_own = bytes_eq_str(sweep_header(s, r, ERRORS "connector.name"), s->plan->job) &&
                   !bytes_is_null(sweep_header(s, r, ERRORS "exception.message"));
-    int rc = is_own ? judge(l, r, e) : STAYS;
+    int rc = is_own ? classify_letter(l, r, e) : STAYS;
 
     note.item = arena_printf(&s->arena, "%d@%lld", l->order.partition, (long long)r->offset);
     if (rc == IS_BLANKED) {
@@ -179,7 +176,9 @@ static int sweep_partition(struct letters *l, struct err *e)
     // The end is fixed first, so that the row of each letter before it is committed.
     scan_init(&scan);
     scan_begin(&scan, broker_slot_partition(slot), 0, INT64_MAX);
-    for (rc = load_parked(l, e); rc == 0 && (rc = scan_next(&scan, &r, e)) == 1;) {
+    rc = db_each(l->sweep->reader, "SELECT * FROM _leat_parked WHERE state <> 'skipped'", NULL,
+                 add_parked, l, e);
+    while (rc == 0 && (rc = scan_next(&scan, &r, e)) == 1) {
         arena_reset(&l->sweep->arena);
         rc = sweep_letter(l, &r, e);
         if (rc == 0)
@@ -196,6 +195,7 @@ static int sweep_partition(struct letters *l, struct err *e)
 int sweep_dead_letters(struct sweep *s, struct err *e)
 {
     struct letters l = {.sweep = s,
+                        .e = e,
                         .broker = s->purge->host->home->broker,
                         .order = {.topic = s->plan->errors.dead,
                                   .how = {true, BYTES_LIT("[]"), BYTES_LIT(KEPT_HEADERS)},

@@ -50,21 +50,21 @@ void erased_events_free(struct erased_events *x)
     heap_free(x);
 }
 
-static struct bytes name_of(struct erased_events *x, struct bytes entity, struct bytes id)
+struct bytes erasure_entity_key(struct bytes entity, struct bytes id, struct arena *a)
 {
-    struct buf name = BUF_EMPTY;
+    struct buf key = BUF_EMPTY;
 
-    buf_append_be32(&name, (uint32_t)entity.n);
-    buf_append_bytes(&name, entity);
-    buf_append_bytes(&name, id);
-    return arena_move(&x->scratch, &name);
+    buf_append_be32(&key, (uint32_t)entity.n);
+    buf_append_bytes(&key, entity);
+    buf_append_bytes(&key, id);
+    return arena_move(a, &key);
 }
 
 void erased_events_add(struct erased_events *x, const struct erasure *erasure)
 {
     struct arena *a = &x->arena;
     struct erasure copy = *erasure;
-    struct bytes name = name_of(x, copy.entity, copy.id);
+    struct bytes name = erasure_entity_key(copy.entity, copy.id, &x->scratch);
     struct erased_entity *y = hashmap_get(&x->by_id, name);
     struct redaction *how = hashmap_get(&x->redactions, copy.fields);
 
@@ -220,8 +220,9 @@ static bool take_event(struct lookup *l, const struct erased_event *ev, bool is_
 
     if (value_decode(FORMAT_JSON, r->value, a, &v, NULL) != 0)
         return false;
-    struct erased_entity *y = hashmap_get(
-        &x->by_id, name_of(x, json_get_bytes(&v, "entity", a), json_get_bytes(&v, "id", a)));
+    struct erased_entity *y =
+        hashmap_get(&x->by_id, erasure_entity_key(json_get_bytes(&v, "entity", a),
+                                                  json_get_bytes(&v, "id", a), a));
     if (y != NULL && is_foreign && y->found < y->coverage->version)
         ARRAY_PUSH(x->places, x->n_places, x->cap_places,
                    ((struct event_place){r->offset, 0, y, REDACTION_UNCHECKED}));
@@ -371,6 +372,8 @@ int erased_events_submit(struct erased_events *x, struct err *e)
     void *how;
     int rc = 0;
 
+    purge_assert_may_change(x->purge);
+    ASSERT(!x->purge->has_unconfirmed_findings); // invariant 6
     for (size_t k = 0; rc == 0 && hashmap_next(&x->redactions, &k, &fields, &how);) {
         struct redaction_order o = {topic_of(x), 0, *(struct redaction *)how, offsets, 0, epochs};
 

@@ -2,12 +2,13 @@
 //
 // The entities of a purge's round, and their events. The event index locates those; if it lacks
 // some, or the topic has other records too, the topic is scanned. The first 16 MiB stay in memory,
-// and only the rest is read again.
-#ifndef LEAT_JOBS_PURGE_ERASED_EVENTS_H
-#define LEAT_JOBS_PURGE_ERASED_EVENTS_H
+// and only the rest is read again. Foreign events that name an erased entity and precede its
+// erasure are redacted too.
+#ifndef LEAT_JOBS_ERASURE_ERASED_EVENTS_H
+#define LEAT_JOBS_ERASURE_ERASED_EVENTS_H
 
 #include "runtime/base/hashmap.h"
-#include "runtime/jobs/erasure/purge.h"
+#include "runtime/jobs/erasure/erasure.h"
 #include "runtime/log/read_committed_scan.h"
 
 // The redaction of an entity's events up to a version.

@@ -2,9 +2,11 @@
 //
 // The values that a purge looks for: multi-pattern search by hashes, as in Rabin-Karp. The set has
 // only digests. Those of the values that stay in the job are its findings. purge_records stores
-// them, so that the next purge can search again, and drops each one when its value is gone.
-#ifndef LEAT_JOBS_PURGE_ERASED_VALUES_H
-#define LEAT_JOBS_PURGE_ERASED_VALUES_H
+// them, so that the next purge can search again, and drops each one when its value is gone: a
+// hash confirms a guess. So a value is found even after its row has changed, or its delivery has
+// become a dead letter.
+#ifndef LEAT_JOBS_ERASURE_ERASED_VALUES_H
+#define LEAT_JOBS_ERASURE_ERASED_VALUES_H
 
 #include "runtime/base/buf.h"
 
@@ -14,7 +16,8 @@ enum { ERASED_TEXT_MIN = 6, ERASED_NUMBER_MIN = 8 };
 struct erased_values;
 
 // A value is ambiguous if it does not identify a person: someone else has it too, or it is only a
-// few letters, as a name or a city is. Only distinct values become findings.
+// few letters, as a name or a city is. Only distinct values become findings, since namesakes would
+// keep an alarm, and a hash, alive for ever. Other matches are reported once.
 enum match { MATCH_NONE, MATCH_AMBIGUOUS, MATCH_DISTINCT };
 
 // A cell of a table or of a history that depends on an erased field, whatever it contains.

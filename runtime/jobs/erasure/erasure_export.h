@@ -3,8 +3,8 @@
 // Collects a job's erasures from the files of a data directory, which may be in use. The source is
 // one scan of the event log, so that the job database may be behind, or lost. The database adds
 // what has been purged, and the fields that have become `personal` since.
-#ifndef LEAT_JOBS_PURGE_ERASURE_EXPORT_H
-#define LEAT_JOBS_PURGE_ERASURE_EXPORT_H
+#ifndef LEAT_JOBS_ERASURE_ERASURE_EXPORT_H
+#define LEAT_JOBS_ERASURE_ERASURE_EXPORT_H
 
 #include "runtime/jobs/erasure/erasure_list.h"
 

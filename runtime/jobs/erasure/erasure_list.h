@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A job's erasures in a form that can be applied to any of its backups (docs/develop/erasure.md):
+// A job's erasures in a form that can be applied to any of its backups. It has each erasure's id,
+// entity and fields, and the redacted events of its command. It selects nothing by offset or
+// version, since a restore reuses those.
 //
 //   {"format":1,"job":"people","cluster":"...","erasures":[
 //   {"uid":"...","entity":"person","id":"ann","at":1767225600000,"version":3,"purged":true,
@@ -8,13 +10,15 @@
 //
 // The checksum is the CRC-32C of all bytes before its comma. An erasure's "applied" and the list's
 // "lost" are written only if they are set.
-#ifndef LEAT_JOBS_PURGE_ERASURE_LIST_H
-#define LEAT_JOBS_PURGE_ERASURE_LIST_H
+#ifndef LEAT_JOBS_ERASURE_ERASURE_LIST_H
+#define LEAT_JOBS_ERASURE_ERASURE_LIST_H
 
 #include "runtime/base/hashmap.h"
 #include "runtime/record/value.h"
 
-// The entry of _leat_meta with the list of restored erasures that had nothing to erase.
+// The entry of _leat_meta with the list of restored erasures that had nothing to erase. It is
+// replicated, and new versions inherit it. If the job's files are lost, the count in
+// `applied-erasures.JOB` makes the export warn.
 #define APPLIED_ERASURES "applied_erasures"
 
 struct plan;

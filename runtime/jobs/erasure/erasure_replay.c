@@ -31,15 +31,6 @@ struct pass {
     struct arena arena;
 };
 
-static struct bytes entity_key(struct bytes entity, struct bytes id, struct arena *a)
-{
-    struct buf key = BUF_EMPTY;
-
-    buf_printf(&key, "%zu %.*s", entity.n, BYTES_FMT(entity));
-    buf_append_bytes(&key, id);
-    return arena_move(a, &key);
-}
-
 static int read_applied(struct store *s, struct erasure_list *l, struct err *e)
 {
     struct buf text = BUF_EMPTY;
@@ -80,7 +71,8 @@ static int load(struct pass *p, struct err *e)
             struct erasure *row = &page.items[i];
 
             (void)hashmap_put(&r->by_uid, row->uid, row);
-            (void)hashmap_put(&r->by_entity, entity_key(row->entity, row->id, &p->arena), row);
+            (void)hashmap_put(&r->by_entity, erasure_entity_key(row->entity, row->id, &p->arena),
+                              row);
         }
     }
     r->loaded = page.after + 1;
@@ -116,6 +108,7 @@ static int send_command(struct pass *p, const struct listed_erasure *x, struct e
     struct batch_header h;
     int rc = erasure_list_write_item(x, &text, e);
 
+    ASSERT(*token != 0); // invariant 14
     batch_builder_init(&b);
     batch_builder_add(&b, job_clock(p->job), x->id, buf_bytes(&text), headers, ARRAY_LEN(headers));
     if (rc == 0)
@@ -170,7 +163,7 @@ static void add_absent(struct erasure_replay *r, const struct listed_erasure *x,
 static int is_due(struct pass *p, const struct listed_erasure *x, struct err *e)
 {
     const struct erasure *last =
-        hashmap_get(&p->replay->by_entity, entity_key(x->entity, x->id, &p->arena));
+        hashmap_get(&p->replay->by_entity, erasure_entity_key(x->entity, x->id, &p->arena));
     struct buf state = BUF_EMPTY;
     bool happens_once = !fail_switch("restore_erases_twice");
     int64_t version = 0;
@@ -207,7 +200,7 @@ static int send_due(struct pass *p, struct err *e)
 
         rc = is_due(p, x, e);
         if (rc == 1)
-            rc = hashmap_put(&sent, entity_key(x->entity, x->id, &p->arena), p) == NULL
+            rc = hashmap_put(&sent, erasure_entity_key(x->entity, x->id, &p->arena), p) == NULL
                      ? send_command(p, x, e)
                      : 0;
     }
@@ -227,7 +220,8 @@ static int write_results(void *arg, struct store *s, struct store_commit *c, str
 
         if (row == NULL) {
             erasure_list_add(&r->applied, x)->is_applied = true;
-            row = hashmap_get(&p->replay->by_entity, entity_key(x->entity, x->id, &p->arena));
+            row =
+                hashmap_get(&p->replay->by_entity, erasure_entity_key(x->entity, x->id, &p->arena));
         }
         if (row != NULL && erasure_fields_merge(&row->fields, x->fields, &p->arena))
             rc = db_query_run(

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Applies a restored list of erasures to a running job, on a single server without clients
-// (docs/develop/erasure.md). The job must have caught up before each call.
-#ifndef LEAT_JOBS_PURGE_ERASURE_REPLAY_H
-#define LEAT_JOBS_PURGE_ERASURE_REPLAY_H
+// (server/erasure/private_run.h). The job must have caught up before each call.
+#ifndef LEAT_JOBS_ERASURE_ERASURE_REPLAY_H
+#define LEAT_JOBS_ERASURE_ERASURE_REPLAY_H
 
 #include "runtime/jobs/erasure/erasure_list.h"
-#include "runtime/jobs/erasure/purge.h"
+#include "runtime/jobs/erasure/erasure.h"
 
 struct erasure_replay {
     struct erasure_list list;

@@ -129,6 +129,8 @@ static int store(struct job *j, void *arg, struct err *e)
 
 int event_findings_store(struct event_findings *f, struct err *e)
 {
+    purge_assert_may_change(f->purge);
+    f->purge->has_unconfirmed_findings = true;
     return hosted_job_ask(f->purge->job, store, f, e);
 }
 

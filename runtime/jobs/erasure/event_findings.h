@@ -3,8 +3,11 @@
 // What purges know about a job's events: where erased values stay in them, and whether this
 // database was searched before they were redacted. It is stored in _leat_numbers, since the values
 // are unknown afterwards. numbers.def lists the entries under "purges".
-#ifndef LEAT_JOBS_PURGE_EVENT_FINDINGS_H
-#define LEAT_JOBS_PURGE_EVENT_FINDINGS_H
+//
+// Once findings are lost or left out, every later version reports `unsearched`. A rebuild clears
+// only what was computed from the erased fields, and the values cannot be learned again.
+#ifndef LEAT_JOBS_ERASURE_EVENT_FINDINGS_H
+#define LEAT_JOBS_ERASURE_EVENT_FINDINGS_H
 
 #include "runtime/jobs/erasure/erased_events.h"
 

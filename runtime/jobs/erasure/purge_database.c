@@ -2,6 +2,7 @@
 //
 // The stage `database`: a VACUUM of the job's database and of its spool. Each runs on its writer's
 // own connection, since a job stops when another connection writes or the file is replaced.
+// `secure_delete` would instead cost every job writes, and would miss what was deleted before.
 #include <poll.h>
 #include <unistd.h>
 
@@ -12,7 +13,7 @@
 #include "runtime/connect/postgres/source.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_rewrite.h"
-#include "runtime/jobs/erasure/purge.h"
+#include "runtime/jobs/erasure/erasure.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
 enum {
@@ -181,6 +182,7 @@ static int vacuum(struct job *job, void *purge, struct err *e)
 // The first wait keeps a long reader from pinning a WAL as large as the database.
 static int rewrite_database(struct rewrite *r, struct err *e)
 {
+    purge_assert_may_change(r->purge);
     int rc = empty_wal(r, e);
 
     if (rc == 0)

@@ -158,6 +158,7 @@ static int apply_rule(struct sweep *s, const char *table, const char *kind, row_
             rc = read_page(&g, e);
         if (rc != 0 || g.n == 0 || s->purge->is_preview || fail_switch("purge_keeps_records"))
             continue;
+        purge_assert_may_change(s->purge);
         for (rc = purge_confirm(s->purge, e); rc == 0 && g.n_written < g.n;) {
             rc = hosted_job_ask(s->purge->job, write_slice, &g, e);
             (void)failpoint("purge_records_cleared");
@@ -300,6 +301,7 @@ static int clean_up(struct sweep *s, bool is_last, struct err *e)
         purge_note(p, &late);
     if (rc != 0 || p->is_preview)
         return rc;
+    purge_assert_may_change(p);
     rc = hosted_job_ask(p->job, clear_diagnostics, &u, e);
     for (int64_t done = 0; rc == 0 && u.n_changes > 0; done += u.n_changes) {
         rc = purge_progress(p, done, -1, e);
@@ -316,8 +318,8 @@ static int clean_up(struct sweep *s, bool is_last, struct err *e)
 
 // --- findings ---
 
-// The entry of _leat_meta that says that findings were left out. Only `carry` passes it on;
-// a rebuild turns it into `purge:lost` (event_findings.h).
+// The entry of _leat_meta that records that findings were left out. Only state migration passes
+// it on; a rebuild turns it into `purge:lost` (event_findings.h).
 #define FINDINGS_OVERFLOW ERASURE_FINDINGS "_overflow"
 #define META_SQL "SELECT value FROM _leat_meta WHERE name = ?1"
 
@@ -378,6 +380,7 @@ static int store_findings(struct sweep *s, struct err *e)
                                     "it, %s. Then purge again.",
                                     recompute_advice(s->plan))});
     if (rc >= 0 && !s->purge->is_preview) {
+        s->purge->has_unconfirmed_findings = true;
         rc = hosted_job_ask(s->purge->job, commit_findings, &f, e);
         (void)failpoint("purge_findings_stored");
     }
@@ -412,7 +415,7 @@ static int sweep_round(struct sweep *s, bool is_last, struct err *e)
     if (rc == 0)
         rc = apply_rule(s, "_leat_journal", "journal", rule_for_journal, e);
     if (rc == 0)
-        rc = apply_rule(s, "_leat_rulings", "reasons", rule_for_ruling, e);
+        rc = apply_rule(s, "_leat_rulings", "reasons", rule_for_action, e);
     if (rc == 0)
         rc = clean_up(s, is_last, e);
     if (rc == 0)

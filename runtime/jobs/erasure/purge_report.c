@@ -50,7 +50,8 @@ static void add_item(struct purge_line *l, struct bytes item)
 }
 
 // In a full report, all further names of a kind share one line.
-static struct purge_line *add_note(struct purge_report *r, int stage, const struct purge_note *note)
+struct purge_line *purge_report_add(struct purge_report *r, int stage,
+                                    const struct purge_note *note)
 {
     const char *name = note->name != NULL ? note->name : "";
     struct purge_line *l = find_line(r, stage, note, name);
@@ -75,11 +76,6 @@ static struct purge_line *add_note(struct purge_report *r, int stage, const stru
     if (note->item != NULL && !l->has_more_items)
         add_item(l, bytes_str(note->item));
     return l;
-}
-
-void purge_report_add(struct purge_report *r, int stage, const struct purge_note *note)
-{
-    (void)add_note(r, stage, note);
 }
 
 void purge_report_begin(struct purge_report *r, int stage)
@@ -151,7 +147,8 @@ static void read_line(struct purge_report *r, const struct value *v, enum purge_
                               .name = json_get_text(v, "name", "", a),
                               .count = json_get_int(v, "count", -1, a),
                               .advice = json_get_text(v, "advice", NULL, a)};
-    struct purge_line *l = add_note(r, by_stage ? (int)json_get_int(v, "stage", 0, a) : 0, &note);
+    struct purge_line *l =
+        purge_report_add(r, by_stage ? (int)json_get_int(v, "stage", 0, a) : 0, &note);
     struct value items = json_get(v, "items", a), item;
     struct value_iter it;
     struct bytes none;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The report of a purge: its notes, added up to a bounded number of lines. There is no I/O here.
-#ifndef LEAT_JOBS_PURGE_PURGE_REPORT_H
-#define LEAT_JOBS_PURGE_PURGE_REPORT_H
+#ifndef LEAT_JOBS_ERASURE_PURGE_REPORT_H
+#define LEAT_JOBS_ERASURE_PURGE_REPORT_H
 
-#include "runtime/jobs/erasure/purge.h"
+#include "runtime/jobs/erasure/erasure.h"
 
 enum { PURGE_LINES_MAX = 500, PURGE_ITEM_BYTES_MAX = 8 << 10 };
 
@@ -31,7 +31,9 @@ static inline size_t purge_line_part(const struct purge_line *l)
 }
 
 void purge_report_deinit(struct purge_report *r);
-void purge_report_add(struct purge_report *r, int stage, const struct purge_note *note);
+// Returns the line to which the note was added.
+struct purge_line *purge_report_add(struct purge_report *r, int stage,
+                                    const struct purge_note *note);
 // Begins an attempt at a stage. What stays is found again, so those lines are dropped. What was
 // removed may or may not be noted again, so those lines keep the larger count. So do the lines of
 // PURGE_OUTSIDE, which may be about values that are no longer known.

@@ -18,10 +18,18 @@ static struct purge_run *run_of(struct purge *p)
     return container_of(p, struct purge_run, purge);
 }
 
-static int check_stays(struct purge_run *r, struct err *e)
+static int check_not_leaving(struct purge_run *r, struct err *e)
 {
     return wakeup_ended(&r->leave) ? err_set(e, LEAT_ECANCELED, "the job is leaving this process")
                                    : 0;
+}
+
+void purge_assert_may_change(struct purge *p)
+{
+    const struct purge_run *r = run_of(p);
+
+    ASSERT(!p->is_preview && r->state.stage > PURGE_CHECK); // invariant 1
+    ASSERT(purge_stage_is_open(r->state.stage) && r->confirmed == r->state.stage);
 }
 
 void purge_note(struct purge *p, const struct purge_note *note)
@@ -45,7 +53,7 @@ int purge_progress(struct purge *p, int64_t done, int64_t total, struct err *e)
     r->state.done = done;
     r->state.total = total;
     pthread_mutex_unlock(&r->lock);
-    return check_stays(r, e);
+    return check_not_leaving(r, e);
 }
 
 static int note_wait(struct purge_run *r, const char *why, struct err *e)
@@ -54,7 +62,7 @@ static int note_wait(struct purge_run *r, const char *why, struct err *e)
     snprintf(r->state.waiting, sizeof r->state.waiting, "%s", why);
     r->waited_ms += POLL_MS;
     pthread_mutex_unlock(&r->lock);
-    return check_stays(r, e);
+    return check_not_leaving(r, e);
 }
 
 int purge_wait(struct purge *p, const char *why, struct err *e)
@@ -161,11 +169,20 @@ static int commit_state(struct job *j, void *arg, struct err *e)
 int purge_run_store(struct purge_run *r, struct err *e)
 {
     struct commit_gate *gate = r->purge.job->http.gate;
+    enum purge_stage last = r->confirmed, stage = r->state.stage;
+
+    // Invariants 1 and 9: no stage is skipped, so only a complete purge marks its erasures.
+    ASSERT(last == PURGE_NONE || stage == last ||
+           stage == purge_step(last, PURGE_ON_FINISHED, false) ||
+           stage == purge_step(last, PURGE_ON_FAILED, false));
     int rc = hosted_job_ask(r->purge.job, commit_state, r, e);
     int64_t ticket = commit_gate_ticket(gate);
-
     while (rc == 0 && (rc = commit_gate_wait(gate, ticket, POLL_MS, e)) == LEAT_EAGAIN)
         rc = note_wait(r, "the job's last commit is not replicated yet; see `leat status`", e);
+    if (rc == 0) {
+        r->confirmed = stage;
+        r->purge.has_unconfirmed_findings = false;
+    }
     return rc;
 }
 
@@ -173,7 +190,7 @@ int purge_confirm(struct purge *p, struct err *e)
 {
     int rc = p->is_preview ? 0 : purge_run_store(run_of(p), e);
 
-    return rc != 0 ? rc : check_stays(run_of(p), e);
+    return rc != 0 ? rc : check_not_leaving(run_of(p), e);
 }
 
 // --- what a purge covers ---
@@ -199,10 +216,9 @@ static int read_page(struct job *j, void *arg, struct err *e)
 {
     struct scope *s = arg;
     struct store *store = s->job->instance->store;
-    struct arena a;
-
-    arena_init(&a);
+    struct arena a = {0};
     int rc = job_erasures_list(j, &s->page, &a, e);
+
     for (size_t i = 0; rc == 0 && i < s->page.n; i++) {
         const struct erasure *x = &s->page.items[i];
 

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A purge while it runs in this process, and its checkpoints in the entry `purge` of _leat_meta.
-#ifndef LEAT_JOBS_PURGE_PURGE_RUN_H
-#define LEAT_JOBS_PURGE_PURGE_RUN_H
+#ifndef LEAT_JOBS_ERASURE_PURGE_RUN_H
+#define LEAT_JOBS_ERASURE_PURGE_RUN_H
 
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/jobs/erasure/purge_state.h"
 
 struct purge_run {
     struct purge purge;
-    struct wakeup leave;  // ended once the purge must leave this process
+    enum purge_stage confirmed; // the last stage that this run has stored, or PURGE_NONE
+    struct wakeup leave;        // ended once the purge must leave this process
     pthread_mutex_t lock; // guards changes of the remaining fields, and reads by other threads
     struct purge_state state;
     int64_t waited_ms; // how long the stage has waited without progress

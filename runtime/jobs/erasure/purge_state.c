@@ -16,7 +16,7 @@ const char *purge_stage_name(enum purge_stage stage)
 
 enum purge_stage purge_step(enum purge_stage stage, enum purge_event_kind event, bool is_preview)
 {
-    ASSERT(purge_stage_is_open(stage) && (!is_preview || stage == PURGE_CHECK));
+    ASSERT(purge_stage_is_open(stage) && (!is_preview || stage == PURGE_CHECK)); // invariant 1
     switch (event) {
     case PURGE_ON_FINISHED:
         return is_preview ? PURGE_PREVIEWED : (enum purge_stage)(stage + 1);
@@ -96,10 +96,9 @@ static int read_state(struct purge_state *s, const struct value *v, struct arena
 
 int purge_state_decode(struct purge_state *s, struct bytes json, bool by_stage, struct err *e)
 {
-    struct arena a;
+    struct arena a = {0};
     struct value v;
 
-    arena_init(&a);
     int rc = value_decode(FORMAT_JSON, json, &a, &v, e);
     if (rc == 0)
         rc = read_state(s, &v, &a, e);

@@ -1,16 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state machine of a purge, and its stored form. There is no I/O here.
-//
-//   stage              event                  next stage
-//   check              finished               versions; previewed, in a preview
-//                      failed                 failed: nothing has been changed
-//   versions … copies  finished               the following one, and finally done
-//                      failed                 the same, after a pause
-//                      the code has changed   versions: more fields may be personal now
-//   any of those       interrupted            the same, after a pause or in the next process
-#ifndef LEAT_JOBS_PURGE_PURGE_STATE_H
-#define LEAT_JOBS_PURGE_PURGE_STATE_H
+// The state machine of a purge, and its stored form. There is no I/O here. erasure.h has
+// the transitions.
+#ifndef LEAT_JOBS_ERASURE_PURGE_STATE_H
+#define LEAT_JOBS_ERASURE_PURGE_STATE_H
 
 #include "runtime/jobs/erasure/purge_report.h"
 

@@ -297,8 +297,8 @@ static bool delivery_has_value(struct sweep *s, struct db_stmt *d)
     return has_any_value(s, sweep_delivery_record(s, db_column_blob(d, OPTIONS)));
 }
 
-// Returns 1 if skipping a failed delivery would send erased data that waits behind it.
-static int holds_back_values(struct sweep *s, int64_t parked_id, struct err *e)
+// Returns 1 if skipping a failed delivery would send erased data that it blocks.
+static int blocks_erased_deliveries(struct sweep *s, int64_t parked_id, struct err *e)
 {
     enum { TOPIC = 3, PARTITION, OFFSET };
     static const char sql[] =
@@ -324,7 +324,7 @@ static int holds_back_values(struct sweep *s, int64_t parked_id, struct err *e)
 
 // Returns 1 if a failed delivery has a value, and the receiver can do without it. One that keeps
 // rows by key can do so only if the row's deletion follows.
-static int may_skip(struct sweep *s, struct row_edit *x, const struct parked_row *r, bool holds,
+static int may_skip(struct sweep *s, struct row_edit *x, const struct parked_row *r, bool has_value,
                     struct err *e)
 {
     static const char sql[] =
@@ -339,10 +339,10 @@ static int may_skip(struct sweep *s, struct row_edit *x, const struct parked_row
     int rc = db_query_first(x->db, sql, DB_ARGS(db_int(r->id), db_int(gets_changes)), &d, e);
 
     if (rc == 1)
-        rc = holds || delivery_has_value(s, d);
+        rc = has_value || delivery_has_value(s, d);
     db_stmt_free(d);
-    // That reads the whole queue, so the job's thread relies on the reader's answer.
-    if (rc == 1 && !s->is_writing && (rc = holds_back_values(s, r->id, e)) >= 0)
+    // That reads the whole queue, so the job's thread relies on the reader's result.
+    if (rc == 1 && !s->is_writing && (rc = blocks_erased_deliveries(s, r->id, e)) >= 0)
         rc = !rc;
     return rc;
 }
@@ -360,12 +360,12 @@ int rule_for_parked(struct sweep *s, struct row_edit *x, struct err *e)
 {
     struct parked_row r = parked_read(x->row);
     struct bytes parts[] = {r.key, r.message, r.record_key, r.value, r.headers, r.edited, r.reason};
-    bool is_skipped = r.state == PARKED_SKIPPED, holds = false;
+    bool is_skipped = r.state == PARKED_SKIPPED, has_value = false;
     struct row_cause cause = {0};
     int rc = is_skipped && s->commands == NULL;
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-        holds = holds || has_any_value(s, parts[i]);
+        has_value = has_value || has_any_value(s, parts[i]);
         rc = rc || (is_skipped && sweep_has_value(s, parts[i]));
     }
     if (rc == 0 && bytes_eq_str(r.entry, COMMANDS_ENTRY))
@@ -379,10 +379,10 @@ int rule_for_parked(struct sweep *s, struct row_edit *x, struct err *e)
         } else if (r.class == LEAT_ESINK) {
             if (r.state == PARKED_FINAL &&
                 (!cause.is_erasing || fail_switch("purge_skips_erasing")))
-                rc = may_skip(s, x, &r, holds, e);
+                rc = may_skip(s, x, &r, has_value, e);
         } else if (is_copy(s, &r, &cause)) {
             replace(x, "value", cause.record.value);
-            if (x->changed != 0 || holds)
+            if (x->changed != 0 || has_value)
                 replace(x, "message", BYTES_LIT(CLEARED_TEXT));
             x->cells[column(x, "headers")] = cause.record.headers;
             x->changed |= (uint32_t)!bytes_eq(r.headers, cause.record.headers)
@@ -438,7 +438,7 @@ int rule_for_journal(struct sweep *s, struct row_edit *x, struct err *e)
     return 0;
 }
 
-int rule_for_ruling(struct sweep *s, struct row_edit *x, struct err *e)
+int rule_for_action(struct sweep *s, struct row_edit *x, struct err *e)
 {
     (void)e;
     if (sweep_has_value(s, cell(x, "reason")))

@@ -2,13 +2,13 @@
 //
 // The parts of purge_records: record_rules.c decides what a row loses, value_search.c finds the
 // values in what stays, and dead_letter_sweep.c does both for dead letters.
-#ifndef LEAT_JOBS_PURGE_RECORD_SWEEP_H
-#define LEAT_JOBS_PURGE_RECORD_SWEEP_H
+#ifndef LEAT_JOBS_ERASURE_RECORD_SWEEP_H
+#define LEAT_JOBS_ERASURE_RECORD_SWEEP_H
 
 #include "runtime/base/hashmap.h"
 #include "runtime/db/db_query.h"
 #include "runtime/jobs/erasure/erased_values.h"
-#include "runtime/jobs/erasure/purge.h"
+#include "runtime/jobs/erasure/erasure.h"
 #include "runtime/log/read_committed_scan.h"
 
 struct erasure_link {
@@ -51,7 +51,7 @@ struct row_edit {
 
 // Fills in the edit, and changes nothing. A row that has been edited needs no further edit.
 typedef int row_rule(struct sweep *s, struct row_edit *x, struct err *e);
-row_rule rule_for_result, rule_for_parked, rule_for_journal, rule_for_ruling;
+row_rule rule_for_result, rule_for_parked, rule_for_journal, rule_for_action;
 
 // The input record at a row's position.
 struct row_cause {

@@ -171,6 +171,7 @@ static int read_events(struct sweep *s, bool reports, struct err *e)
 }
 
 // A job with one kind of entity is spared the pass, unless a value stays or has stayed before.
+// With several kinds, an order may have its customer's address long after its result has expired.
 int sweep_events(struct sweep *s, struct err *e)
 {
     int kinds = 0, rc = 0;

@@ -145,6 +145,7 @@ static int write_slice(void *arg, struct store *s, struct store_commit *c, struc
     struct history_purge how = t->how;
 
     (void)s, (void)c;
+    purge_assert_may_change(t->purge);
     how.writes = true;
     int rc = history_purge_slice(&how, t->arena, &t->slice, e);
     return rc == 0 ? replay_mark_purge(jobfile_db(how.stored), e) : rc;

@@ -94,12 +94,12 @@ static int inspect_delivery(struct table_search *t, struct purge_note *note, str
     note->count = !letter.skips;
     // Short and ambiguous values do not become findings, so the delivery itself becomes one.
     struct bytes record = sweep_delivery_record(s, cell_at(t, OPTIONS));
-    bool may_hold =
+    bool may_have_value =
         erased_values_too_short(s->values) > 0 || erased_values_match(s->values, record);
-    for (int i = 0; i < t->n_columns && !may_hold; i++)
-        may_hold =
+    for (int i = 0; i < t->n_columns && !may_have_value; i++)
+        may_have_value =
             db_column_type(row, i) != DB_INT && erased_values_match(s->values, cell_at(t, i));
-    if (rc == 0 && may_hold)
+    if (rc == 0 && may_have_value)
         rc = sweep_find_cause(s, &at, &cause, e);
     if (rc != 0)
         return rc;
@@ -230,7 +230,7 @@ static const struct system_search system_searches[] = {
     {"_leat_batches", "unpublished",
      "These batches may have the data. Purge again when `leat outbox` no longer shows them.", NULL,
      inspect_batch},
-    {"_leat_rulings", "table", "These actions are new. Purge again.", rule_for_ruling, NULL},
+    {"_leat_rulings", "table", "These actions are new. Purge again.", rule_for_action, NULL},
     {"_leat_late", "table", "These samples are new. Purge again.", NULL, inspect_cleared},
     {"_leat_sinks", "table", "A receiver has just quoted a value in an error. Purge again.", NULL,
      inspect_cleared},

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An erasure, and its header in JOB.events (docs/develop/erasure.md). No I/O.
-#ifndef LEAT_PLAN_ENTITIES_ERASURE_H
-#define LEAT_PLAN_ENTITIES_ERASURE_H
+// An erasure, and its header in JOB.events (jobs/erasure/erasure.h). No I/O.
+#ifndef LEAT_PLAN_ERASURE_ERASURE_H
+#define LEAT_PLAN_ERASURE_ERASURE_H
 
 #include "runtime/record/redaction/redaction.h"
 

@@ -3,8 +3,8 @@
 // The purge mark is the line "purged N" of the file `versions`, which every trailer carries. An
 // owner raises it once it has rewritten its files. The shipper then begins a snapshot, and each
 // standby syncs its copy, so that neither the log nor a copy needs an older page.
-#ifndef LEAT_REPLICATION_PURGE_MARK_H
-#define LEAT_REPLICATION_PURGE_MARK_H
+#ifndef LEAT_REPLICATION_ERASURE_PURGE_MARK_H
+#define LEAT_REPLICATION_ERASURE_PURGE_MARK_H
 
 #include "runtime/base/bytes.h"
 

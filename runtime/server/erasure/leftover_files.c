@@ -30,8 +30,8 @@ static bool matches(const char *pattern, const char *name)
 }
 
 // The databases that stay are cleaned by the other stages, or on a standby by redo.
-static enum verdict judge(const struct leftovers *l, enum place place, const char *name,
-                          struct arena *a)
+static enum verdict classify_file(const struct leftovers *l, enum place place, const char *name,
+                                  struct arena *a)
 {
     if (place == AMONG_REPLACED_JOBS)
         return strcmp(name, l->job) == 0 ? LEFTOVER : STAYS;
@@ -59,7 +59,7 @@ static int sweep(const struct leftovers *l, const char *dir, enum place place, s
 
     for (size_t at = 0; rc == 0 && at < names.n; at += strlen((char *)names.p + at) + 1) {
         const char *name = (char *)names.p + at, *path = arena_printf(a, "%s/%s", dir, name);
-        enum verdict verdict = judge(l, place, name, a);
+        enum verdict verdict = classify_file(l, place, name, a);
 
         if (verdict != STAYS)
             l->found(l->arg, path + strlen(l->data_dir) + 1, verdict == UNKNOWN);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds and deletes the old copies of a job's state that this process's data directory has.
-#ifndef LEAT_SERVER_PURGE_LEFTOVER_FILES_H
-#define LEAT_SERVER_PURGE_LEFTOVER_FILES_H
+#ifndef LEAT_SERVER_ERASURE_LEFTOVER_FILES_H
+#define LEAT_SERVER_ERASURE_LEFTOVER_FILES_H
 
 #include <stdbool.h>
 

@@ -10,7 +10,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
 #include "runtime/jobs/erasure/erasure_replay.h"
-#include "runtime/jobs/erasure/restore_hold.h"
+#include "runtime/jobs/erasure/restore_quarantine.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 #include "runtime/server/erasure/purge_task.h"
 #include "runtime/server/server_internal.h"
@@ -26,7 +26,7 @@ struct private_run {
     bool seeds_cluster;
     struct hashmap changed; // the names of the jobs that have erased, or have read from such a job
     struct hashmap stuck;   // those of upstream jobs that cannot catch up
-    const char *keeper;     // the last job whose purge has kept erased data, or NULL
+    const char *job_with_kept_data; // the last job whose purge has kept erased data, or NULL
     struct arena arena;
 };
 
@@ -160,6 +160,7 @@ static int send_erasures(struct private_run *r, const char *job, struct erasure_
     struct server *s = r->server;
     int rc = 0;
 
+    ASSERT(s->config.is_private); // invariant 12
     replay->has_senders = has_senders(s, find_job(s, job)->plan);
     while (rc == 0 && replay->next < replay->list.n) {
         rc = erasure_replay_send(replay, find_job(s, job), s->backend->broker, e);
@@ -217,7 +218,7 @@ static bool prevents_start(const struct purge_line *l)
 }
 
 // Returns LEAT_EEXISTS if clients could read what the purge has left.
-static int judge_purge(struct server *s, struct hosted_job *j, struct err *e)
+static int check_purge_report(struct server *s, struct hosted_job *j, struct err *e)
 {
     struct purge_state state = {0};
     int rc = purge_read(s, j, NULL, &state, e);
@@ -257,7 +258,7 @@ static int purge(struct private_run *r, const char *job, struct erasure_page abs
     // The purge may have replaced the reason of a pause.
     if (rc == 0)
         rc = pause_sinks(find_job(r->server, job), e);
-    return rc == 0 ? judge_purge(r->server, find_job(r->server, job), e) : rc;
+    return rc == 0 ? check_purge_report(r->server, find_job(r->server, job), e) : rc;
 }
 
 static int apply_list(struct private_run *r, const char *job, struct erasure_replay *replay,
@@ -304,8 +305,8 @@ static int erase_job(struct private_run *r, const char *job, struct err *e)
     if (rc == 0 || rc == LEAT_ECANCELED)
         return rc;
     trace_job(TRACE_ERROR, job, "the restored erasures cannot be completed: %s", why.text);
-    if (rc == LEAT_EEXISTS) { // the other work comes first, so that ending the hold skips nothing
-        r->keeper = job;
+    if (rc == LEAT_EEXISTS) { // other work comes first, so that --serve-unerased skips nothing
+        r->job_with_kept_data = job;
         return 0;
     }
     return err_set(
@@ -328,19 +329,20 @@ static bool has_upstream(const struct private_run *r, const struct hosted_job *j
 
         if (p != NULL && s->jobs[i] != j && reads_from(j->plan, p) &&
             is_changed == (hashmap_get(&r->changed, bytes_str(plan_instance(p))) != NULL) &&
-            (is_changed || restore_hold_is_set(s->config.data_dir, p->job)))
+            (is_changed || restore_quarantine_is_set(s->config.data_dir, p->job)))
             return true;
     }
     return false;
 }
 
-// Returns a held job that has yet to erase, preferring one that reads from no such job; or NULL.
-static const char *next_held(const struct private_run *r, const char **jobs)
+// Returns a quarantined job that has yet to erase, or NULL. It prefers one that reads from no such
+// job.
+static const char *next_quarantined(const struct private_run *r, const char **jobs)
 {
     const char *next = NULL;
 
     for (; *jobs != NULL; jobs++)
-        if (restore_hold_is_set(r->server->config.data_dir, *jobs) &&
+        if (restore_quarantine_is_set(r->server->config.data_dir, *jobs) &&
             hashmap_get(&r->changed, bytes_str(*jobs)) == NULL &&
             (next == NULL || !has_upstream(r, find_job(r->server, *jobs), false)))
             next = *jobs;
@@ -389,7 +391,7 @@ static int run_jobs(struct private_run *r, struct err *e)
 {
     const char *data_dir = r->server->config.data_dir;
     const char **jobs = job_names(data_dir, &r->arena), *lost;
-    int rc = restore_hold_find_lost(data_dir, NULL, &r->arena, &lost, e);
+    int rc = restore_quarantine_find_lost(data_dir, NULL, &r->arena, &lost, e);
 
     if (rc == 0 && lost != NULL)
         return err_set(e, LEAT_ESTOPPED,
@@ -397,21 +399,21 @@ static int run_jobs(struct private_run *r, struct err *e)
                        "been deleted. Restore again with --erasures FILE. To serve the data as it "
                        "is, run `leat restore --serve-unerased --job %s`",
                        lost, lost);
-    for (const char *job = NULL; rc == 0 && (job = next_held(r, jobs)) != NULL;)
+    for (const char *job = NULL; rc == 0 && (job = next_quarantined(r, jobs)) != NULL;)
         rc = erase_job(r, job, e);
     if (rc == 0)
         rc = update_downstream(r, e);
     for (; rc == 0 && *jobs != NULL; jobs++) // one may read from a job that came after it
-        if (restore_hold_is_set(data_dir, *jobs))
+        if (restore_quarantine_is_set(data_dir, *jobs))
             rc = err_wrap(e, await_job(r, *jobs, e), "job %s", *jobs);
-    if (rc == 0 && r->keeper != NULL)
+    if (rc == 0 && r->job_with_kept_data != NULL)
         return err_set(
             e, LEAT_ESTOPPED,
             "the erasures are applied and purged, but job %s keeps what the lines "
             "above name, so nothing is served. If that is intended, or someone else's data, "
             "run `leat restore --serve-unerased`; otherwise fix the job. Then start again",
-            r->keeper);
-    return rc == 0 ? restore_hold_end(data_dir, NULL, e) : rc;
+            r->job_with_kept_data);
+    return rc == 0 ? restore_quarantine_end(data_dir, NULL, e) : rc;
 }
 
 int private_run_erase(const struct server_config *c, bool (*wait_for_stop)(int ms), struct err *e)

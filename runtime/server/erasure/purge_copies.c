@@ -10,7 +10,7 @@
 //
 // Another process sweeps when its verified copy has a new mark, however late that is. Until then,
 // a copy that it has set aside may be the last good one.
-#include "runtime/server/erasure/purge_files.h"
+#include "runtime/server/erasure/purge_stages.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,7 +31,6 @@
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/erasure/leftover_files.h"
-#include "runtime/server/erasure/purge_topics.h"
 
 #define PATH_SWEPT PATH_JOB "/" LEFTOVERS_SWEPT_FILE
 #define UNKNOWN_ADVICE "leat does not know this file. Delete it if it has copies of the job's rows."
@@ -287,6 +286,7 @@ static int raise_mark(struct server *s, void *arg, struct err *e)
 
     if (c->purge->job->state != HOSTED_RUNNING)
         return err_set(e, LEAT_ECLOSED, "the job is not running");
+    purge_assert_may_change(c->purge);
     job_roles_read(s->config.data_dir, c->shard->instance, &roles);
     if (roles.of[JOB_RUNS] == 0)
         roles.of[JOB_RUNS] = roles.of[JOB_ANSWERS] = c->purge->job->plan->version;

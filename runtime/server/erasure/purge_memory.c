@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/erasure/purge_memory.h"
+//
+// Cache invalidation: what the server's memory still has of a job's deleted data.
+#include "runtime/server/erasure/purge_stages.h"
 
 #include "runtime/base/heap.h"
 #include "runtime/engine/sink_status.h"

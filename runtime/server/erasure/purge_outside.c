@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/erasure/purge_outside.h"
+//
+// The places that no purge of a job reaches, which its report only lists.
+#include "runtime/server/erasure/purge_stages.h"
 
 #include "projections/erasure/erasure_table.h"
 #include "projections/jobfile.h"

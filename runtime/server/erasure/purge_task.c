@@ -19,10 +19,7 @@
 #include "runtime/jobs/erasure/erasure_replay.h"
 #include "runtime/jobs/erasure/purge_run.h"
 #include "runtime/plan/entities/plan_entities.h"
-#include "runtime/server/erasure/purge_files.h"
-#include "runtime/server/erasure/purge_memory.h"
-#include "runtime/server/erasure/purge_outside.h"
-#include "runtime/server/erasure/purge_topics.h"
+#include "runtime/server/erasure/purge_stages.h"
 #include "runtime/server/server_internal.h"
 
 enum { PAUSE_MS_MIN = 250, PAUSE_MS_MAX = 32000, STALLED_MS = 60000 };
@@ -48,13 +45,14 @@ static const struct {
 };
 
 struct task {
-    struct purge_run run; // its `job` is held until the thread is joined, and is NULL afterwards
+    struct purge_run run; // its `job` is pinned until the thread is joined, and is NULL afterwards
     struct job_host host;
     char *instance;
     pthread_t thread;
     int64_t pause_ms;
-    atomic_int shown;         // the last stage that is confirmed; PURGE_NONE before the first
-    atomic_bool is_incurable; // the last attempt has met damage, or code that rejects the nulls
+    atomic_int shown; // the last stage that is confirmed; PURGE_NONE before the first
+    // Whether the last attempt has met damage, or code that rejects the nulls.
+    atomic_bool has_permanent_error;
     atomic_bool has_ended;
 };
 
@@ -153,7 +151,7 @@ static void advance(struct task *t, int rc, const struct err *e)
         purge_report_deinit(&s->report); // those notes were only a forecast
     s->has_repeated |= next == s->stage && next != PURGE_CHECK;
     s->stage = next;
-    t->is_incurable = rc == LEAT_ECORRUPT || rc == LEAT_EINVAL;
+    t->has_permanent_error = rc == LEAT_ECORRUPT || rc == LEAT_EINVAL;
     s->ended = purge_stage_is_open(next) ? 0 : clock_wall_ms(clock_system());
     s->done = s->total = t->run.waited_ms = 0;
     s->waiting[0] = 0;
@@ -229,9 +227,9 @@ static void *task_run(void *arg)
 {
     struct task *t = arg;
     const struct purge_state *s = &t->run.state;
-    bool stays = store_stage(t);
+    bool is_owner = store_stage(t);
 
-    while (stays && purge_stage_is_open(s->stage)) {
+    while (is_owner && purge_stage_is_open(s->stage)) {
         struct err e = {0};
 
         t->shown = (int)s->stage;
@@ -241,13 +239,13 @@ static void *task_run(void *arg)
             t->pause_ms = PAUSE_MS_MIN;
         if (!s->is_preview && !purge_stage_is_open(s->stage))
             log_end(t);
-        stays = store_stage(t) && ((int)s->stage != t->shown || back_off(t, &e));
+        is_owner = store_stage(t) && ((int)s->stage != t->shown || back_off(t, &e));
     }
     purge_free_checked(&t->run.purge);
-    if (stays && !t->run.state.is_preview) {
+    if (is_owner && !t->run.state.is_preview) {
         struct job_status status;
 
-        // The job takes a turn before it answers, which updates its count of pending erasures.
+        // The job takes a turn before it responds, which updates its count of pending erasures.
         (void)!hosted_job_ask(t->run.purge.job, read_status, &status, NULL);
         t->run.purge.job->purging = false;
     }
@@ -387,6 +385,7 @@ static void resume(struct tasks *all, struct hosted_job *j)
         s.code = code_of(j);
         s.id++; // the copies must confirm it again
     }
+    s.is_preview = false; // only a damaged entry has it, and invariant 1 must not depend on that
     s.has_repeated |= s.stage > PURGE_CHECK;
     if (task_start(all, j, &s, (struct erasure_page){0}, NULL) == 0)
         trace_job(TRACE_INFO, hosted_job_instance(j), "purge %lld continues at the stage %s",
@@ -507,7 +506,7 @@ int purge_check_deployment(struct server *s, struct hosted_job *j, bool is_reloa
     purge_problem(s, j, why);
     hosted_job_read(j, &status);
     struct task **t = find(server_part(s, &part_purges), j);
-    bool is_broken = status.state == JOB_STOPPED || (t != NULL && (*t)->is_incurable);
+    bool is_broken = status.state == JOB_STOPPED || (t != NULL && (*t)->has_permanent_error);
     if (is_reload ? why[0] != 0 || is_broken : why[0] != 0 && is_broken)
         return 0;
     return err_set(e, LEAT_EINVAL,

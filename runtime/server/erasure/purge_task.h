@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The background tasks that run purges and their previews, at most one for each job or shard.
-#ifndef LEAT_SERVER_PURGE_PURGE_TASK_H
-#define LEAT_SERVER_PURGE_PURGE_TASK_H
+#ifndef LEAT_SERVER_ERASURE_PURGE_TASK_H
+#define LEAT_SERVER_ERASURE_PURGE_TASK_H
 
 #include "runtime/jobs/erasure/purge_state.h"
 #include "runtime/server/server.h"
@@ -24,7 +24,7 @@ int purge_read(struct server *s, const struct hosted_job *j, const char *key,
                struct purge_state *out, struct err *e) LEAT_CHECKED;
 // Writes why the job's purge does not advance, or "" if it does or there is none.
 void purge_problem(struct server *s, const struct hosted_job *j, char why[ERR_TEXT_MAX]);
-// Refuses a deployment during a purge, unless it may be the only cure. For the main thread.
+// Refuses a deployment during a purge, unless it may be the only fix. For the main thread.
 //
 //   the purge                                  a reload   a change of the version
 //   advances                                   refused    refused, and a rebuild waits

@@ -8,7 +8,7 @@
 //   has an error for it         waits for a repair, and then notes    notes it
 //
 // Before redactions are forgotten, it waits for every node and topic without a time limit.
-#include "runtime/server/erasure/purge_topics.h"
+#include "runtime/server/erasure/purge_stages.h"
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
@@ -102,10 +102,10 @@ static const char *name_of(struct wait *w, int32_t i)
 }
 
 // Returns what there is to wait for, or NULL. Sets the bytes that the slowest node has left.
-static const char *obstacle(struct wait *w, int64_t *bytes)
+static const char *node_to_wait_for(struct wait *w, int64_t *bytes)
 {
     int64_t now = clock_mono_ms(clock_system());
-    bool is_patient = w->topic == NULL || (!is_single(w) && now - w->working_ms < REPAIR_MS);
+    bool awaits_repair = w->topic == NULL || (!is_single(w) && now - w->working_ms < REPAIR_MS);
     bool has_error = false;
     const char *why = NULL;
 
@@ -125,7 +125,7 @@ static const char *obstacle(struct wait *w, int64_t *bytes)
         else if (n->error == NULL)
             why = arena_printf(&w->arena, "%s is rewriting %s", name_of(w, i),
                                w->topic != NULL ? w->topic : "its topics");
-        else if (is_patient)
+        else if (awaits_repair)
             why = arena_printf(&w->arena, "%s: %s", name_of(w, i), n->error);
     }
     w->working_ms = has_error ? w->working_ms : now;
@@ -162,7 +162,8 @@ int purge_await_redactions(struct purge *p, const char *topic, struct err *e)
         p->is_preview ? 0 : broker_redactions_release(p->host->home->broker, topic, &w.version, e);
     if (rc != 0 || (w.version == 0 && !p->is_preview))
         return rc;
-    for (read_reports(&w); rc == 0 && !p->is_preview && (why = obstacle(&w, &bytes)) != NULL;
+    for (read_reports(&w);
+         rc == 0 && !p->is_preview && (why = node_to_wait_for(&w, &bytes)) != NULL;
          read_reports(&w)) {
         w.total_bytes = max_i64(w.total_bytes, bytes);
         rc = purge_progress(p, w.total_bytes - bytes, w.total_bytes, e);
@@ -203,6 +204,9 @@ int purge_make_room(struct purge *p, struct err *e)
 }
 
 // --- commands ---
+//
+// All decided commands are removed, as by retention. A refused or malformed command names no
+// entity, and parameters need not be named like the events' fields.
 
 static void note_reader(struct purge *p, const char *reader, int64_t n_unread, const char *advice)
 {
@@ -275,6 +279,7 @@ static int remove_commands(struct purge *p, const char *topic, struct err *e)
     broker_slot_release(slot);
     if (p->is_preview)
         return 0;
+    purge_assert_may_change(p);
     rc = purge_confirm(p, e);
     return rc != 0 ? rc : broker_redact_before(b, topic, 0, end, e);
 }

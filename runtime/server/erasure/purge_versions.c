@@ -2,7 +2,7 @@
 //
 // The stage `versions` deletes the databases of all versions but the running one. A rebuild stays
 // suspended during the purge (deploy_tick), and then finds no database and starts again.
-#include "runtime/server/erasure/purge_files.h"
+#include "runtime/server/erasure/purge_stages.h"
 
 #include "runtime/base/failpoint.h"
 #include "runtime/jobs/deploy/job_versions.h"
@@ -121,6 +121,7 @@ int purge_versions(struct purge *p, struct err *e)
     arena_deinit(&v.arena);
     if (rc != 0 || p->is_preview || fail_switch("purge_keeps_files"))
         return rc;
+    purge_assert_may_change(p);
     rc = purge_confirm(p, e);
     return rc == 0 ? server_on_main(p->server, delete_versions, p->job, e) : rc;
 }

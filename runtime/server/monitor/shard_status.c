@@ -14,7 +14,7 @@
 #include "runtime/server/deploy/deployed_job.h"
 #include "runtime/server/deploy/code_vetting.h"
 #include "runtime/server/peers.h"
-#include "runtime/server/erasure/purge_files.h"
+#include "runtime/server/erasure/purge_stages.h"
 
 #define REPORT_FORMAT VERSION_OF(PEER_REPORT)
 enum {

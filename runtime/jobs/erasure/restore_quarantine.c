@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/erasure/restore_hold.h"
+#include "runtime/jobs/erasure/restore_quarantine.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -47,12 +47,12 @@ static bool has_only_topics(const struct restore *r, const char *job)
            has_topic(r->manifest, job, ".commands");
 }
 
-int restore_hold_add(struct restore_hold *h, const char *path, struct err *e)
+int restore_quarantine_add(struct restore_quarantine *q, const char *path, struct err *e)
 {
-    const struct restore *r = &h->restore;
+    const struct restore *r = &q->restore;
 
-    ARRAY_PUSH(h->lists, h->n_lists, h->cap_lists, ((struct erasure_list){0}));
-    struct erasure_list *l = &h->lists[h->n_lists - 1];
+    ARRAY_PUSH(q->lists, q->n_lists, q->cap_lists, ((struct erasure_list){0}));
+    struct erasure_list *l = &q->lists[q->n_lists - 1];
     int rc = erasure_list_load(l, path, e);
     if (rc != 0)
         return rc;
@@ -70,21 +70,21 @@ int restore_hold_add(struct restore_hold *h, const char *path, struct err *e)
                        path, l->cluster, r->manifest->cluster);
     for (size_t i = 0; i < l->n; i++) // this backup may have what another one lacked
         l->items[i]->is_applied = false;
-    h->restore.is_held = r->is_held || l->n > 0;
+    q->restore.is_held = r->is_held || l->n > 0;
     return 0;
 }
 
 // With --job, adds the erasures of the directory, unless the backup has purged them all.
-static void add_current(struct restore_hold *h, const char *dir, struct erasure_list *all)
+static void add_current(struct restore_quarantine *q, const char *dir, struct erasure_list *all)
 {
-    struct erasure_export now = {.data_dir = h->restore.data_dir, .list.job = all->job};
+    struct erasure_export now = {.data_dir = q->restore.data_dir, .list.job = all->job};
     struct erasure_export then = {.data_dir = now.data_dir, .jobs_dir = dir, .list.job = all->job};
     struct err why = {0};
     int rc = erasure_export_run(&now, &why);
     bool is_purged = rc == 0 && now.list.n > 0 && erasure_export_run(&then, &why) == 0;
 
     if (rc != 0 && rc != LEAT_ENOTFOUND)
-        warning_append(&h->warnings, CODE("erased-data-remains"),
+        warning_append(&q->warnings, CODE("erased-data-remains"),
                        "erased data may be back, since the erasures of job %s cannot be read: %s",
                        all->job, why.text);
     for (size_t i = 0; i < now.list.n; i++) {
@@ -107,11 +107,11 @@ static bool has_input(const struct manifest *m, const char *job, const char *top
 }
 
 // With --job, warns and returns true if the job reads the events of another that has erasures.
-static bool warn_of_erased_input(struct restore_hold *h)
+static bool warn_of_erased_input(struct restore_quarantine *q)
 {
-    const struct restore *r = &h->restore;
+    const struct restore *r = &q->restore;
     struct arena *a = &r->repo->arena;
-    size_t n = h->warnings.n;
+    size_t n = q->warnings.n;
 
     for (const char **job = job_names(r->data_dir, a); *job != NULL; job++) {
         struct erasure_export x = {.data_dir = r->data_dir, .list.job = *job};
@@ -119,13 +119,13 @@ static bool warn_of_erased_input(struct restore_hold *h)
         if (strcmp(*job, r->job) != 0 &&
             has_input(r->manifest, r->job, arena_printf(a, "%s.events", *job)) &&
             erasure_export_run(&x, &(struct err){0}) == 0 && x.list.n > 0)
-            warning_append(&h->warnings, CODE("erased-data-remains"),
+            warning_append(&q->warnings, CODE("erased-data-remains"),
                            "job %s may have data that job %s has erased: let it catch up, check "
                            "its rows, and run `leat purge %s`",
                            r->job, *job, r->job);
         erasure_list_deinit(&x.list);
     }
-    return h->warnings.n > n;
+    return q->warnings.n > n;
 }
 
 // Returns the number of the newest backup with a later erasure than the restore knows, or 0.
@@ -148,30 +148,30 @@ static int64_t find_newer_backup(const struct restore *r, const struct erasure_l
     return found;
 }
 
-static void warn_of_lost_erasures(struct restore_hold *h, const char *dir,
+static void warn_of_lost_erasures(struct restore_quarantine *q, const char *dir,
                                   const struct erasure_list *all, bool has_list)
 {
     struct plan *p = NULL;
     const char *path = NULL;
     struct err ignored = {0};
 
-    if (job_path(dir, all->job, JOB_RUNS, &h->restore.repo->arena, &path, &ignored) == 0)
+    if (job_path(dir, all->job, JOB_RUNS, &q->restore.repo->arena, &path, &ignored) == 0)
         (void)!stored_plan_load(path, all->job, &p, &ignored);
-    int64_t newer = p == NULL || plan_commands(p) != NULL ? find_newer_backup(&h->restore, all) : 0;
+    int64_t newer = p == NULL || plan_commands(p) != NULL ? find_newer_backup(&q->restore, all) : 0;
     if (newer != 0)
-        warning_append(&h->warnings, CODE("erased-data-remains"),
+        warning_append(&q->warnings, CODE("erased-data-remains"),
                        "backup %lld has later erasures of job %s, whose data is back now. Run "
                        "`leat purge %s --export` on the old directory or on a restore of that "
                        "backup, and restore again with --erasures FILE",
                        (long long)newer, all->job, all->job);
     else if (!has_list && p != NULL && plan_refuse_personal(p, NULL) != 0)
         warning_append(
-            &h->warnings, CODE("erased-data-remains"),
+            &q->warnings, CODE("erased-data-remains"),
             "job %s has personal data, and what was erased or purged after the backup is back now. "
             "Restore again with --erasures FILE, the output of `leat purge %s --export`",
             all->job, all->job);
-    else if (!has_list && has_only_topics(&h->restore, all->job))
-        warning_append(&h->warnings, CODE("erased-data-remains"),
+    else if (!has_list && has_only_topics(&q->restore, all->job))
+        warning_append(&q->warnings, CODE("erased-data-remains"),
                        "the backup has the events of job %s, but not its database. If it has "
                        "personal data, what was erased after the backup is back now. Restore again "
                        "with --erasures FILE, the output of `leat purge %s --export`",
@@ -181,10 +181,11 @@ static void warn_of_lost_erasures(struct restore_hold *h, const char *dir,
 
 // Marks the erasures that the backup has applied, and warns of older ones that it lacks, since an
 // earlier restore has lost them.
-static void compare_with_backup(struct restore_hold *h, const char *dir, struct erasure_list *all)
+static void compare_with_backup(struct restore_quarantine *q, const char *dir,
+                                struct erasure_list *all)
 {
     struct erasure_export then = {
-        .data_dir = h->restore.data_dir, .jobs_dir = dir, .list.job = all->job};
+        .data_dir = q->restore.data_dir, .jobs_dir = dir, .list.job = all->job};
     int rc = erasure_export_run(&then, &(struct err){0});
 
     for (size_t i = 0; i < all->n && rc == 0; i++) {
@@ -192,8 +193,8 @@ static void compare_with_backup(struct restore_hold *h, const char *dir, struct 
         const struct listed_erasure *own = hashmap_get(&then.list.by_uid, x->uid);
 
         x->is_applied = own != NULL && own->is_applied;
-        if (own == NULL && x->at < h->restore.manifest->taken_ms)
-            warning_append(&h->warnings, CODE("erasure-repeated"),
+        if (own == NULL && x->at < q->restore.manifest->taken_ms)
+            warning_append(&q->warnings, CODE("erasure-repeated"),
                            "the backup is newer than the erasure of %.*s \"%.*s\", but lacks it. "
                            "The next start also erases what that entity has got since",
                            BYTES_FMT(x->entity), BYTES_FMT(x->id));
@@ -201,29 +202,29 @@ static void compare_with_backup(struct restore_hold *h, const char *dir, struct 
     erasure_list_deinit(&then.list);
 }
 
-static int hold_job(struct restore_hold *h, const char *dir, struct erasure_list *all,
-                    struct err *e)
+static int quarantine_job(struct restore_quarantine *q, const char *dir, struct erasure_list *all,
+                          struct err *e)
 {
-    struct restore *r = &h->restore;
+    struct restore *r = &q->restore;
     const char *earlier = arena_printf(&all->arena, PATH_JOB_ERASURES, dir, all->job);
-    bool has_list = false, is_downstream = r->job != NULL && warn_of_erased_input(h);
+    bool has_list = false, is_downstream = r->job != NULL && warn_of_erased_input(q);
 
     if (manifest_shards(r->manifest, all->job) > 0) // it has no entities
         return 0;
-    for (size_t i = 0; i < h->n_lists; i++) {
-        if (strcmp(h->lists[i].job, all->job) != 0)
+    for (size_t i = 0; i < q->n_lists; i++) {
+        if (strcmp(q->lists[i].job, all->job) != 0)
             continue;
         has_list = true;
-        for (size_t k = 0; k < h->lists[i].n; k++)
-            (void)erasure_list_add(all, h->lists[i].items[k]);
+        for (size_t k = 0; k < q->lists[i].n; k++)
+            (void)erasure_list_add(all, q->lists[i].items[k]);
     }
     if (all->n > 0)
-        compare_with_backup(h, dir, all);
+        compare_with_backup(q, dir, all);
     if (r->job != NULL)
-        add_current(h, dir, all);
+        add_current(q, dir, all);
     else
-        warn_of_lost_erasures(h, dir, all, has_list);
-    if ((all->n == 0 && !is_downstream && !restore_hold_is_set(dir, all->job)) ||
+        warn_of_lost_erasures(q, dir, all, has_list);
+    if ((all->n == 0 && !is_downstream && !restore_quarantine_is_set(dir, all->job)) ||
         fail_switch("restore_forgets_erasures"))
         return 0;
     r->is_held = true;
@@ -240,27 +241,27 @@ static int hold_job(struct restore_hold *h, const char *dir, struct erasure_list
         rc = io_file_store(arena_printf(&all->arena, PATH_JOB_ERASING, dir, all->job), BYTES_NULL,
                            e);
     if (all->n > 0)
-        name_list_add(&h->listed, bytes_str(all->job), &r->repo->arena);
+        name_list_add(&q->listed, bytes_str(all->job), &r->repo->arena);
     (void)failpoint("purge_restore_stored");
     return rc;
 }
 
-static int hold_named(struct restore *r, const char *dir, const char *job, struct err *e)
+static int quarantine_named(struct restore *r, const char *dir, const char *job, struct err *e)
 {
     struct erasure_list all = {.job = job, .cluster = r->manifest->cluster};
-    int rc = hold_job(container_of(r, struct restore_hold, restore), dir, &all, e);
+    int rc = quarantine_job(container_of(r, struct restore_quarantine, restore), dir, &all, e);
 
     erasure_list_deinit(&all);
     return rc;
 }
 
-int restore_hold_jobs(struct restore *r, const char *dir, struct err *e)
+int restore_quarantine_jobs(struct restore *r, const char *dir, struct err *e)
 {
     struct arena *a = &r->repo->arena;
     int rc = 0;
 
     for (const char **job = job_names(dir, a); *job != NULL && rc == 0; job++)
-        rc = hold_named(r, dir, *job, e);
+        rc = quarantine_named(r, dir, *job, e);
     for (size_t i = 0; i < r->manifest->partitions.n && rc == 0; i++) {
         const struct manifest_range *p = &r->manifest->partitions.list[i];
         const char *dot = strrchr(p->topic, '.');
@@ -269,14 +270,14 @@ int restore_hold_jobs(struct restore *r, const char *dir, struct err *e)
             continue;
         const char *job = arena_printf(a, "%.*s", (int)(dot - p->topic), p->topic);
         if (has_only_topics(r, job) && access(arena_printf(a, PATH_JOB, dir, job), F_OK) != 0)
-            rc = hold_named(r, dir, job, e);
+            rc = quarantine_named(r, dir, job, e);
     }
     return rc;
 }
 
-int restore_hold_mark(struct restore *r, struct err *e)
+int restore_quarantine_mark(struct restore *r, struct err *e)
 {
-    const struct name_list *x = container_of(r, struct restore_hold, restore)->listed;
+    const struct name_list *x = container_of(r, struct restore_quarantine, restore)->listed;
     struct arena *a = &r->repo->arena;
     int rc = 0;
 
@@ -289,17 +290,17 @@ int restore_hold_mark(struct restore *r, struct err *e)
     return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
-void restore_hold_deinit(struct restore_hold *h)
+void restore_quarantine_deinit(struct restore_quarantine *q)
 {
-    for (size_t i = 0; i < h->n_lists; i++)
-        erasure_list_deinit(&h->lists[i]);
-    heap_free(h->lists);
-    buf_deinit(&h->warnings);
+    for (size_t i = 0; i < q->n_lists; i++)
+        erasure_list_deinit(&q->lists[i]);
+    heap_free(q->lists);
+    buf_deinit(&q->warnings);
 }
 
-// --- the end of a hold ---
+// --- the end of a quarantine ---
 
-bool restore_hold_is_set(const char *data_dir, const char *job)
+bool restore_quarantine_is_set(const char *data_dir, const char *job)
 {
     char *path = heap_printf(PATH_JOB_ERASING, data_dir, job);
     bool is_set = access(path, F_OK) == 0;
@@ -308,8 +309,8 @@ bool restore_hold_is_set(const char *data_dir, const char *job)
     return is_set;
 }
 
-int restore_hold_find_lost(const char *data_dir, const char *job, struct arena *a,
-                           const char **lost, struct err *e)
+int restore_quarantine_find_lost(const char *data_dir, const char *job, struct arena *a,
+                                 const char **lost, struct err *e)
 {
     const char **names;
     int rc = io_file_list(data_dir, a, &names, e);
@@ -320,7 +321,7 @@ int restore_hold_find_lost(const char *data_dir, const char *job, struct arena *
             continue;
         const char *name = *names + strlen(DATADIR_UNAPPLIED);
         if ((job == NULL || strcmp(job, name) == 0) &&
-            (!restore_hold_is_set(data_dir, name) ||
+            (!restore_quarantine_is_set(data_dir, name) ||
              access(arena_printf(a, PATH_JOB_ERASURES, data_dir, name), F_OK) != 0))
             *lost = name;
     }
@@ -347,7 +348,7 @@ static int remove_markers(const char *data_dir, const char *job, struct arena *a
     return rc;
 }
 
-int restore_hold_end(const char *data_dir, const char *job, struct err *e)
+int restore_quarantine_end(const char *data_dir, const char *job, struct err *e)
 {
     struct arena a = {0};
     const char *version = arena_printf(&a, PATH_VERSION, data_dir);
