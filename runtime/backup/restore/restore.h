@@ -35,7 +35,7 @@ struct restore {
     // Writes RESTORE_OFFSETS_FILE, which needs the jobs' plans
     // (runtime/jobs/restore/restore.h).
     int (*record_offsets)(const struct restore *r, struct metadata *m, struct err *e);
-    // Stores erasures in the jobs that were extracted into `dir` (jobs/erasure/restore_hold.h), and
+    // Stores erasures in the jobs that were extracted into `dir` (restore_quarantine.h), and
     // sets `has_erasures` if there are any. The caller sets it beforehand if it knows of some.
     int (*store_erasures)(struct restore *r, const char *dir, struct err *e);
     // Writes the markers that show the loss of those erasures, once the jobs are in place.
