@@ -449,7 +449,7 @@ static int read_side(struct schema_run *s, const char *word, const struct schema
     if (kind_by_name(word, &kind) || strcmp(word, "-") == 0 || is_file(word)) {
         TRY(read_draft(s, word, &one, e));
         if (one.kind == SCHEMA_PROTOBUF && one.imports == NULL && s->client.send != NULL)
-            return err_wrap(e, schema_run_refer_to_imports(s, NULL, false, &one, e), "%s", word);
+            TRY(err_wrap(e, schema_run_refer_to_imports(s, NULL, false, &one, e), "%s", word));
     } else if (s->client.send != NULL) {
         TRY(schema_run_fetch(s, word, &subject, &one, e));
     } else {

@@ -60,6 +60,7 @@ class Files(unittest.TestCase):
         self.assertIn("FIELD_SCALAR_KIND_CHANGED", self.schema("register", *FILE, code=4).err)
 
         (self.folder / "proto/shop/money.proto").unlink()
+        self.assertIn("no field differs", self.schema("diff", "orders-value", FILE[0]).out)
         done = self.schema("register", *FILE)
         self.assertIn("already registered", done.out)
         self.assertIn("is taken from shop/money.proto@1", done.err)
