@@ -77,7 +77,7 @@ static int send_request(struct exchange *x, const char *accept, struct bytes jso
 
     buf_printf(&out, "%s %s HTTP/1.0\r\nHost: %s\r\nAccept: %s\r\n",
                how->verb != NULL ? how->verb : "GET", how->path, host_header(how->authority).text,
-               accept);
+               how->accept != NULL ? how->accept : accept);
     if (how->token != NULL) {
         http_authorization(how->token, &out);
         buf_append_str(&out, "\r\n");

@@ -18,6 +18,7 @@ struct http_ask {
     const struct tls_client_config *tls; // NULL: plain HTTP
     struct buf *head;                    // receives the status line and the headers; may be NULL
     int *status;                         // receives the response's status; may be NULL
+    const char *accept; // the Accept header; NULL: JSON, or for http_follow events
     const char *headers;                 // further header lines, each with its CRLF; may be NULL
 };
 

@@ -168,14 +168,16 @@ void query_route_headers(struct http_call *c, const struct query_answer *rows)
         http_answer_header(&c->answer, "Leat-Remark", "types may be lost: %.280s", rows->remark);
 }
 
-static int write_rows(struct http_call *c, struct query_answer *rows, bool one, struct err *e)
+int query_route_put_rows(struct http_call *c, struct query_answer rows, bool one, struct err *e)
 {
+    if (bytes_eq_str(bytes_str(http_header(c, "Accept")), QUERY_ACCEPT_UNEMBEDDED))
+        rows.json = NULL;
     if (c->format != HTTP_CSV && c->format != HTTP_NDJSON)
-        return query_answer_json(rows, one, &c->answer.body, e);
+        return query_answer_json(&rows, one, &c->answer.body, e);
     c->answer.type = http_format_type(c->format);
     if (one)
-        rows->n_rows = 1;
-    return http_rows_of_query(c->format, rows, &c->answer.body, e);
+        rows.n_rows = 1;
+    return http_rows_of_query(c->format, &rows, &c->answer.body, e);
 }
 
 // This is an everyday answer, which programs may compare as a whole. So it has only the member
@@ -226,7 +228,7 @@ int query_route_respond(struct http_call *c, struct query_answer *rows, const ch
     if (rows->etag != NULL)
         set_etag(c, rows->etag);
     if (one == NULL || rows->n_rows > 0)
-        return write_rows(c, rows, one != NULL, e);
+        return query_route_put_rows(c, *rows, one != NULL, e);
     answer_no_row(c, one);
     return 0;
 }

@@ -7,6 +7,10 @@
 #include "runtime/http/route_call.h"
 #include "runtime/http/job_queries.h"
 
+// The Accept header with which `leat query` asks for the columns of the option `json` as strings,
+// which is how a table or CSV shows them. Release 0.3.0 embeds them anyway.
+#define QUERY_ACCEPT_UNEMBEDDED "application/json; embed=false"
+
 // Whether the job has reached c->min_position. If not, the handler must return at once: either the
 // call has been answered, or it waits without a thread and is handled anew after the next commit.
 // It follows other jobs only for a route with `awaits_upstream`, or the parameter `upstream`.
@@ -21,6 +25,9 @@ void query_route_warn_of_null(struct http_call *c, struct query_answer *rows);
 // Answers with the error of a query. `q` is NULL for a statement that has no name.
 void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,
                         const struct err *e);
+// Appends a result, or one batch of it, to the response in c->format.
+int query_route_put_rows(struct http_call *c, struct query_answer rows, bool one,
+                         struct err *e) LEAT_CHECKED;
 // Responds with the headers and the rows in c->format. `one` is the name of a query that returns
 // one row, or else NULL. Fails if the rows cannot be written; the caller then responds.
 int query_route_respond(struct http_call *c, struct query_answer *rows, const char *one,

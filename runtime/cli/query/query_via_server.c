@@ -11,6 +11,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/query/result_spool.h"
 #include "runtime/client/http_get.h"
+#include "runtime/http/query_route.h"
 #include "runtime/record/json_put.h"
 
 enum { SERVER_MS = 120 * 1000, RETRY_MS = 200, SQL_ROWS_MAX = 100000 };
@@ -277,6 +278,7 @@ static int fetch(struct remote_query *r, struct err *e)
     SCOPED(buf_deinit) struct buf target = BUF_EMPTY, json = BUF_EMPTY, rest = BUF_EMPTY;
     // An export may be queued, and only the server knows the time limit of a named query.
     int64_t ms = q->name != NULL || q->all ? EXPORT_WAIT_MS : q->timeout_ms + SERVER_MS;
+    bool embeds = q->form.style.format == TABLE_JSON || q->form.style.format == TABLE_NDJSON;
 
     write_target(r->run, q, r->exports, &target);
     if (q->sql != NULL)
@@ -290,6 +292,7 @@ static int fetch(struct remote_query *r, struct err *e)
                                               .token = r->client.at.token,
                                               .tls = r->client.at.tls,
                                               .ms = ms,
+                                              .accept = embeds ? NULL : QUERY_ACCEPT_UNEMBEDDED,
                                               .head = &r->head,
                                               .status = &r->status},
                            buf_bytes(&json), take_rows, r, &rest, e);

@@ -46,7 +46,7 @@ static int put_batch(struct query_sink *sink, const struct query_answer *batch, 
     if (x->is_head_done)
         return err_set(e, LEAT_ECANCELED, "HEAD needs no more rows");
     x->has_lost_null |= http_rows_lose_null(c->format, batch);
-    int rc = http_rows_of_query(c->format, batch, &c->answer.body, e);
+    int rc = query_route_put_rows(c, *batch, false, e);
     return rc == 0 ? response_spool_spill(&x->spool, c, e) : rc;
 }
 

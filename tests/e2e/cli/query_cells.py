@@ -3,6 +3,7 @@
 """Tests that a cell of each type reads the same in every format, however it was fetched."""
 import csv
 import io
+import json
 import sys
 import unittest
 from pathlib import Path
@@ -17,6 +18,8 @@ from "in" :into(table "t" [[
   id text primary key, i integer, r real, d decimal(10,2), at time, b bool, s text, x blob, j json
 ]], {{ id = "$key", i = "i", r = "r", d = "d", at = "at", b = "b", s = "s", x = "x", j = "j" }})
 query "cells" {{ sql = "select * from t order by id", {merge} }}
+query "texts" {{ sql = "select id, cast(json_quote(s) as text) || ' ' as j from t order by id",
+  json = {{ "j" }}, {merge} }}
 """
 MERGE = 'merge = "select * from rows order by id"'
 
@@ -48,6 +51,7 @@ FORMATS.append(("--spreadsheet",))
 JOBS = "whole", "sharded"
 
 server = Server("--topic", "in=2", "--shards", "sharded=2")
+WAYS = ("--data", server.data), ("--http", server.http), ("--http", server.http, "--all")
 
 
 def setUpModule() -> None:
@@ -83,13 +87,23 @@ class Transports(unittest.TestCase):
                     self.assertEqual(texts(table), [text for _, _, text in CELLS])
 
     def test_each_format_is_the_same_locally_and_over_http(self) -> None:
-        ways = ("--data", server.data), ("--http", server.http), ("--http", server.http, "--all")
         for form in FORMATS:
             want = server.leat("query", "whole", "cells", *form).out
             for job in JOBS:
-                for way in ways:
+                for way in WAYS:
                     with self.subTest(form=form, job=job, way=way):
                         self.assertEqual(leat("query", job, "cells", *form, *way).out, want)
+
+    def test_the_option_json_applies_only_to_json(self) -> None:
+        want = list(csv.reader(io.StringIO(server.get("/q/whole/texts.csv").body)))
+        self.assertEqual(want[9:11], [["k08", r'"\"quoted\"" '], ["k09", "null "]])
+        for job in JOBS:
+            for way in WAYS:
+                with self.subTest(job=job, way=way):
+                    table = leat("query", job, "texts", "--csv", *way).out
+                    self.assertEqual(list(csv.reader(io.StringIO(table))), want)
+                    rows = json.loads(leat("query", job, "texts", "--json", *way).out)
+                    self.assertEqual([row["j"] for row in rows[8:10]], ['"quoted"', None])
 
     def test_a_spreadsheet_gets_no_formula(self) -> None:
         self.assertIn("'=1+1", texts(server.leat("query", "whole", "cells", "--spreadsheet").out))
