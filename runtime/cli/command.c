@@ -181,8 +181,7 @@ static int parse_option(struct args *a, int argc, char **argv, int *i)
     return args_add(a, o->name, value, &e) == 0 ? EXIT_OK : usage_error(a, "%s", e.text);
 }
 
-// Tests whether a list of options, separated by spaces, has `name`.
-static bool lists_option(const char *list, const char *name)
+bool options_have(const char *list, const char *name)
 {
     for (const char *p = list; p != NULL && (p = strstr(p, name)) != NULL; p++)
         if (p[strlen(name)] == ' ' || p[strlen(name)] == 0)
@@ -192,7 +191,7 @@ static bool lists_option(const char *list, const char *name)
 
 static bool claims_option(const struct verb *v, const char *name)
 {
-    return lists_option(v->options, name) ||
+    return options_have(v->options, name) ||
            (v->route != NULL && route_verb_has_field(v->route, name));
 }
 
@@ -207,6 +206,20 @@ static bool is_for_other_verbs(const struct args *a, const char *name)
     return claims_option(v, name);
 }
 
+void args_ignore(struct args *a, const char *options)
+{
+    for (size_t i = 0; i < a->n_values; i++)
+        a->values[i].is_ignored |= options_have(options, a->values[i].option->name);
+}
+
+static bool is_given_in_vain(const struct args *a, const struct option *o)
+{
+    for (size_t i = 0; i < a->n_values; i++)
+        if (a->values[i].option == o)
+            return a->values[i].is_ignored || is_for_other_verbs(a, o->name);
+    return false;
+}
+
 static void warn_of_ignored_options(const struct args *a)
 {
     const struct option *o;
@@ -214,7 +227,7 @@ static void warn_of_ignored_options(const struct args *a)
     for (size_t i = 0; (o = command_option(a->command, i)) != NULL; i++) {
         bool means_json = strcmp(o->name, "--format") == 0 && args_has(a, "--json");
 
-        if (args_has(a, o->name) && !means_json && is_for_other_verbs(a, o->name))
+        if (!means_json && is_given_in_vain(a, o))
             terminal_warning(CODE("setting-without-effect"),
                              "%s is ignored here; `leat %s --help` shows where it applies", o->name,
                              a->command->name);
@@ -241,7 +254,7 @@ static int parse_verb(struct args *a)
     for (size_t i = 0; i < a->n_values; i++) {
         const char *name = a->values[i].option->name;
 
-        if (is_for_other_verbs(a, name) && !lists_option(a->command->lenient, name))
+        if (is_for_other_verbs(a, name) && !options_have(a->command->lenient, name))
             return usage_error(a, "%s does not take %s",
                                a->verb == NULL ? a->positional[0] : v->name, name);
     }

@@ -71,6 +71,7 @@ struct args {
     struct {
         const struct option *option;
         const char *value;
+        bool is_ignored; // set by args_ignore
     } values[COMMAND_VALUES_MAX];
     size_t n_values;
     const char **positional;
@@ -109,6 +110,12 @@ void help_all(void);
 
 // The whole program: finds the command, parses, runs. Prints help and usage errors itself.
 int command_main(int argc, char **argv);
+
+// Tests whether a list of options, separated by spaces, has `name`. The list may be NULL.
+bool options_have(const char *list, const char *name);
+// Notes that these options, separated by spaces, have no effect beside the other arguments. Those
+// that are given get a warning when the command ends.
+void args_ignore(struct args *a, const char *options);
 
 bool args_has(const struct args *a, const char *option);
 // The last value given, or `fallback`.

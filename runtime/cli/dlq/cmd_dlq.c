@@ -3,22 +3,27 @@
 // leat dlq: lists, retries, edits or skips the records in a job's dead-letter queue.
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/dlq/dlq.h"
+#include "runtime/cli/json_rows_as_table.h"
 #include "runtime/plan/editions/editions.h"
 
 // --- list, show, export ---
 
 static int list(struct dlq *d, struct err *e)
 {
+    static const char *const api_columns[] = {"id",     "topic",   "partition", "offset",
+                                              "key",    "type",    "class",     "state",
+                                              "behind", "message", NULL};
     SCOPED(buf_deinit) struct buf out = BUF_EMPTY;
     size_t n = 0;
 
     (void)e;
-    if (!args_has(d->args, "--json")) {
+    if (!args_has(d->args, "--json") && !dlq_prints_api_table(d)) {
         dlq_print_list(d);
         return 0;
     }
@@ -30,7 +35,7 @@ static int list(struct dlq *d, struct err *e)
         dlq_row_json(d, &d->all.rows[i], true, &out);
     }
     buf_append_str(&out, "]\n");
-    terminal_write(stdout, buf_bytes(&out));
+    json_rows_print_text(d->args, buf_bytes(&out), api_columns);
     return 0;
 }
 
@@ -108,19 +113,39 @@ static int skip(struct dlq *d, struct err *e)
 struct action {
     int (*run)(struct dlq *d, struct err *e);
     size_t ids_max; // how many arguments after the job name may be record ids
+    enum dlq_api_use api_use;
 };
 
+#define ACTING "--all --dry-run --rate --overwrite --render --behind"
+#define EDITING "--find --replace --force --undo --bytes"
+
 static const struct verb verbs[] = {
-    {"list", VERB_ACTION(list, SIZE_MAX), .operands_max = SIZE_MAX},
-    {"show", VERB_ACTION(show, SIZE_MAX), .operands_max = SIZE_MAX},
-    {"causes", VERB_ACTION(causes, 0), .operands_max = 1},
-    {"retry", VERB_ACTION(retry, SIZE_MAX), .operands_max = SIZE_MAX},
-    {"edit", VERB_ACTION(dlq_edit, 1), .operands_max = 3},
-    {"undo", VERB_ACTION(dlq_undo, SIZE_MAX), .operands_max = SIZE_MAX},
-    {"skip", VERB_ACTION(skip, SIZE_MAX), .operands_max = SIZE_MAX},
-    {"export", VERB_ACTION(export_rows, 0), .operands_max = 2},
+    {"list", VERB_ACTION(list, SIZE_MAX, DLQ_API_WITHOUT_IDS), 0, SIZE_MAX, .options = "--format"},
+    {"show", VERB_ACTION(show, SIZE_MAX, DLQ_API_NEVER), .operands_max = SIZE_MAX},
+    {"causes", VERB_ACTION(causes, 0, DLQ_API_WITHOUT_IDS), 0, 1, .options = "--format"},
+    {"retry", VERB_ACTION(retry, SIZE_MAX, DLQ_API_ALSO_BY_ID), 0, SIZE_MAX,
+     .options = ACTING " --format"},
+    {"edit", VERB_ACTION(dlq_edit, 1, DLQ_API_NEVER), 0, 3, .options = ACTING " --retry " EDITING},
+    {"undo", VERB_ACTION(dlq_undo, SIZE_MAX, DLQ_API_NEVER), 0, SIZE_MAX,
+     .options = ACTING " --retry"},
+    {"skip", VERB_ACTION(skip, SIZE_MAX, DLQ_API_ALSO_BY_ID), 0, SIZE_MAX,
+     .options = ACTING " --format --reason --yes"},
+    {"export", VERB_ACTION(export_rows, 0, DLQ_API_NEVER), .operands_max = 2},
     {0},
 };
+
+// Notes the options that others override.
+static void ignore_overridden(struct args *a, bool has_ids)
+{
+    if (getenv("LEAT_REGISTRY") == NULL) // the login would be for that registry
+        job_client_ignore_unused_login(a);
+    if (has_ids)
+        args_ignore(a, "--all");
+    if (args_has(a, "--state"))
+        args_ignore(a, "--skipped --edited");
+    if (args_has(a, "--skipped"))
+        args_ignore(a, "--edited");
+}
 
 static bool is_id(const char *text)
 {
@@ -148,7 +173,8 @@ static int dlq_run(struct args *a)
     if (v->run == dlq_edit && n_extra == 0 && !args_has(a, "--find"))
         return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
                            a->positional[1]);
-    if (dlq_load(&d, a, 2 + ids, &e) != 0 || v->run(&d, &e) != 0)
+    ignore_overridden(a, ids > 0 || args_has(a, "--id"));
+    if (dlq_load(&d, a, 2 + ids, v->api_use, &e) != 0 || v->run(&d, &e) != 0)
         return command_failed(a, &e);
     return d.has_failed_again && edition_has(d.all.edition, RULE_RETRY_EXIT_CODE) ? EXIT_DECIDE
                                                                                   : EXIT_OK;
@@ -225,6 +251,7 @@ const struct command command_dlq = {
          YES_OPTION,
          FORMAT_OPTIONS},
     .verbs = verbs,
+    .lenient = ACTING " " EDITING " --retry --reason --yes --format",
     .run = dlq_run,
     .shows_job_data = true,
 };

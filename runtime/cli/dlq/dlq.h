@@ -17,14 +17,23 @@ struct dlq {
     size_t ids_end;        // positional arguments [2, ids_end) are ids
     bool has_failed_again; // a retried record has failed or is overtaken
     int64_t now;
+    // Beside a standby, `list`, `causes`, `retry` and `skip` mostly follow the HTTP API: they print
+    // its columns and times, and an action accepts the ids of resolved records.
+    bool follows_api;
+    int64_t *gone; // with follows_api, the given ids whose records have been reprocessed
+    size_t n_gone;
 };
 
 // --- dlq_select_records.c ---
 
+// When a verb follows the HTTP API beside a standby.
+enum dlq_api_use { DLQ_API_NEVER, DLQ_API_WITHOUT_IDS, DLQ_API_ALSO_BY_ID };
+
 // Loads the dead-letter queue of the job (positional argument 1), and selects records by id
 // (arguments 2 to ids_end, and --id) or by the filter options. By default it selects all failed
 // records, but not those that wait behind them. Call dlq_free even after a failure.
-int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_CHECKED;
+int dlq_load(struct dlq *d, struct args *a, size_t ids_end, enum dlq_api_use use,
+             struct err *e) LEAT_CHECKED;
 // Returns the shard of an id that is given as a plain number, or PARKED_NO_SHARD.
 int dlq_default_shard(const struct dlq *d);
 void dlq_free(struct dlq *d);
@@ -38,6 +47,8 @@ int dlq_require_selection(const struct dlq *d, struct err *e) LEAT_CHECKED;
 
 // --- dlq_print.c ---
 
+// Tests whether --format asks for a table with the columns of the HTTP API.
+bool dlq_prints_api_table(const struct dlq *d);
 void dlq_print_list(struct dlq *d);
 void dlq_print_causes(struct dlq *d);
 void dlq_print_one(struct dlq *d, const struct parked_record *r);

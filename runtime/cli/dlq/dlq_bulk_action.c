@@ -5,6 +5,7 @@
 // command and also works on the database of a stopped job.
 #include <stdio.h>
 
+#include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/interrupt_signal.h"
 #include "runtime/cli/dlq/dlq.h"
@@ -64,6 +65,26 @@ static void put_undone(const struct parked_set *l, bool is_action, const char *n
     json_put_close(out, ']');
 }
 
+static void put_outcomes(const struct dlq *d, const char *name, struct buf *out)
+{
+    json_put_open(out, name, '[');
+    for (size_t i = 0; i < d->all.n; i++)
+        if (d->all.rows[i].outcome != DLQ_LEFT)
+            bulk_outcome_json(&d->all.rows[i], out);
+    for (size_t i = 0; i < d->n_gone; i++)
+        bulk_outcome_json(&(struct parked_record){.row.id = d->gone[i], .outcome = DLQ_GONE}, out);
+    json_put_close(out, ']');
+}
+
+static void print_outcome_table(const struct dlq *d)
+{
+    static const char *const columns[] = {"id", "outcome", "class", "message", NULL};
+    SCOPED(buf_deinit) struct buf json = BUF_EMPTY;
+
+    put_outcomes(d, NULL, &json);
+    json_rows_print_text(d->args, buf_bytes(&json), columns);
+}
+
 static void append_json(const struct action *x, struct buf *out)
 {
     const struct parked_set *l = &x->dlq->all;
@@ -73,6 +94,8 @@ static void append_json(const struct action *x, struct buf *out)
     for (size_t i = 0; i < l->n; i++)
         if (l->rows[i].outcome != DLQ_LEFT)
             parked_id_put(out, NULL, l->rows[i].row.id);
+    for (size_t i = 0; i < x->dlq->n_gone; i++)
+        parked_id_put(out, NULL, x->dlq->gone[i]);
     json_put_close(out, ']');
     if (x->kind == DLQ_UNDO) {
         put_undone(l, false, "parked", out);
@@ -81,13 +104,8 @@ static void append_json(const struct action *x, struct buf *out)
     if (x->count.left_out > 0)
         json_put_int(out, "left_out", x->count.left_out);
     json_put_text(out, "by", x->dlq->client.by_server ? "server" : "file");
-    if (x->dlq->client.by_server && (x->bulk.retry || x->kind == DLQ_SKIP)) {
-        json_put_open(out, "outcomes", '[');
-        for (size_t i = 0; i < l->n; i++)
-            if (l->rows[i].outcome != DLQ_LEFT)
-                bulk_outcome_json(&l->rows[i], out);
-        json_put_close(out, ']');
-    }
+    if (x->dlq->client.by_server && (x->bulk.retry || x->kind == DLQ_SKIP))
+        put_outcomes(x->dlq, "outcomes", out);
     buf_append_str(out, "}\n");
 }
 
@@ -256,6 +274,8 @@ static void append_text(const struct action *x, struct buf *out)
         append_totals(x->dlq->job, t->outcomes, out);
     else if (x->bulk.retry)
         append_each(&x->dlq->all, out);
+    for (size_t i = 0; i < x->dlq->n_gone; i++)
+        buf_printf(out, " %s  already reprocessed\n", parked_id_format(x->dlq->gone[i]).text);
     if (t->may_be_late > 0)
         buf_printf(out,
                    " %lld of the reprocessed records may have been too late: "
@@ -347,6 +367,8 @@ static int perform(struct action *x, struct buf *out, struct err *e)
         return err_wrap(e, e->code, "the outcomes are not known, and the command can be repeated");
     if (args_has(d->args, "--json"))
         append_json(x, out);
+    else if (dlq_prints_api_table(d))
+        print_outcome_table(d);
     else
         append_text(x, out);
     if (rc != 0)
@@ -385,8 +407,11 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
     bool edit = action == DLQ_EDIT || action == DLQ_UNDO;
     struct action x = {.dlq = d, .kind = action};
     struct buf out = BUF_EMPTY;
-    int rc = check_none_skipped(&d->all, e);
+    bool is_text = !args_has(d->args, "--json") && !dlq_prints_api_table(d);
+    int rc = d->follows_api ? 0 : check_none_skipped(&d->all, e);
 
+    if (!d->follows_api)
+        args_ignore(d->args, "--format");
     x.bulk = (struct bulk){
         .parked = &d->all,
         .edit = edit,
@@ -408,12 +433,12 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
         append_count(&x, &out);
     else if (rc == 0)
         rc = perform(&x, &out, e);
-    if (rc == 0 && x.count.left_out > 0 && !args_has(d->args, "--json"))
+    if (rc == 0 && x.count.left_out > 0 && is_text)
         buf_printf(&out,
                    "left out %lld failed request%s, which callers may have sent again; "
                    "`leat dlq retry %s ID` runs one\n",
                    COUNTED(x.count.left_out), d->job);
-    if (rc == 0 && has_skipped_delivery(&x) && !args_has(d->args, "--json"))
+    if (rc == 0 && has_skipped_delivery(&x) && is_text)
         buf_append_str(&out, STALE_RECEIVER "\n");
     terminal_write(stdout, bytes_str(buf_cstr(&out)));
     buf_deinit(&out);

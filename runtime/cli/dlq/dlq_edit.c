@@ -147,12 +147,15 @@ int dlq_edit(struct dlq *d, struct err *e)
     int rc;
 
     if (args_has(d->args, "--find") || args_has(d->args, "--replace")) {
+        args_ignore(d->args, "--bytes --undo");
         rc = edit_by_replacing(d, e);
     } else if (d->ids_end > 2 && args_has(d->args, "--undo")) {
+        args_ignore(d->args, "--bytes --force");
         return dlq_undo(d, e);
     } else if (d->ids_end > 2) {
         rc = edit_one(d, &text, e);
     } else {
+        args_ignore(d->args, "--id --key --class --cause --state --all --skipped --edited --undo");
         rc = whole_file_read(d->args->positional[2], FILE_MAX, &text, e);
         if (rc == LEAT_ENOTFOUND)
             rc =

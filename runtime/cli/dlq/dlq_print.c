@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
 #include "runtime/jobs/dlq/error_cause_group.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
@@ -56,6 +57,11 @@ static const char *state_text(struct dlq *d, const struct parked_row *r)
 }
 
 // --- list ---
+
+bool dlq_prints_api_table(const struct dlq *d)
+{
+    return d->follows_api && output_format(d->args) != TABLE_ALIGNED;
+}
 
 // Lists the event types of the records that wait behind the failed record `head`, e.g. "Opened,
 // Closed". Returns NULL if none has a type.
@@ -207,17 +213,19 @@ void dlq_print_causes(struct dlq *d)
 {
     static const char *const columns[] = {"cause", "records", "keys", "behind",
                                           "class", "line",    "why"};
+    static const char *const api_columns[] = {"cause", "records", "keys",    "behind",
+                                              "class", "line",    "message", NULL};
     struct cause_group **groups;
     size_t n = cause_groups(&d->all, &groups);
 
-    if (args_has(d->args, "--json")) {
+    if (args_has(d->args, "--json") || dlq_prints_api_table(d)) {
         struct buf out = BUF_EMPTY;
 
         buf_append_byte(&out, '[');
         for (size_t i = 0; i < n; i++)
             cause_group_json(groups[i], d->job, &out);
         buf_append_str(&out, "]\n");
-        terminal_write(stdout, buf_bytes(&out));
+        json_rows_print_text(d->args, buf_bytes(&out), api_columns);
         buf_deinit(&out);
     } else if (n == 0 && output_format(d->args) == TABLE_ALIGNED) {
         printf("%s: nothing is parked\n", d->job);
@@ -418,7 +426,15 @@ static void put_headers(struct dlq *d, const struct parked_row *row, struct buf 
     json_put_close(out, ']');
 }
 
-static void put_state(const struct parked_row *row, struct buf *out)
+static void put_time(const struct dlq *d, struct buf *out, const char *name, int64_t ms)
+{
+    if (d->follows_api)
+        json_put_time(out, name, ms);
+    else
+        json_put_int(out, name, ms);
+}
+
+static void put_state(const struct dlq *d, const struct parked_row *row, struct buf *out)
 {
     json_put_text(out, "state", parked_state_name(row->state));
     if (row->class != 0) {
@@ -428,8 +444,8 @@ static void put_state(const struct parked_row *row, struct buf *out)
     }
     json_put_int(out, "tries", row->tries);
     if (row->state == PARKED_RETRY)
-        json_put_int(out, "next_at", row->next_at);
-    json_put_int(out, "parked_at", row->parked_at);
+        put_time(d, out, "next_at", row->next_at);
+    put_time(d, out, "parked_at", row->parked_at);
     if (row->reason.n > 0)
         put_bytes(out, row->state == PARKED_SKIPPED ? "reason" : "sender", row->reason);
 }
@@ -469,10 +485,13 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, bool in_list, st
     parked_id_put(out, "id", row->id);
     json_put_text(out, "job", d->job);
     put_bytes(out, "entry", row->entry);
-    put_bytes(out, "key", parked_row_decode_key(&d->all, row, row->key, &d->arena));
+    if (d->follows_api && !bytes_is_null(row->key))
+        json_put_bytes(out, "key", parked_row_key(&d->all, row, &d->arena));
+    else
+        put_bytes(out, "key", parked_row_decode_key(&d->all, row, row->key, &d->arena));
     if (!bytes_is_null(r->type))
         put_bytes(out, "type", r->type);
-    put_state(row, out);
+    put_state(d, row, out);
     if (r->n_blocked + r->n_queued > 0)
         json_put_int(out, "behind", (int64_t)(r->n_blocked + r->n_queued));
     put_bytes(out, "topic", row->topic);
@@ -481,7 +500,7 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, bool in_list, st
     if (parked_row_is_derived(&d->all, row, &d->arena))
         json_put_bool(out, "derived", true);
     json_put_int(out, "timestamp", row->timestamp);
-    json_put_int(out, "time", row->time);
+    put_time(d, out, "time", row->time);
     put_headers(d, row, out);
     put_value(out, "value", row->value, &d->arena);
     decoded_part_put_schema(&r->decoded, "", out);

@@ -2,6 +2,7 @@
 #include "runtime/cli/dlq/dlq.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/record/json_put.h"
 
 int dlq_default_shard(const struct dlq *d)
 {
@@ -9,6 +10,28 @@ int dlq_default_shard(const struct dlq *d)
         d->client.shards.count > 1 && d->client.shards.end - d->client.shards.first == 1;
 
     return is_one_of_many ? d->client.shards.first : PARKED_NO_SHARD;
+}
+
+// Adds an id without a record to d->gone, unless the job's owner has never assigned it.
+static int select_gone(struct dlq *d, int64_t id, struct err *e)
+{
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
+    int shard = parked_id_shard(id) != PARKED_NO_SHARD ? parked_id_shard(id) : 0;
+
+    if (shard < d->client.shards.first || shard >= d->client.shards.end)
+        return LEAT_ENOTFOUND;
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "do", "retry");
+    json_put_text(&body, "job", d->job);
+    parked_id_put(&body, "id", id);
+    json_put_bool(&body, "dry_run", true);
+    json_put_close(&body, '}');
+    TRY(job_client_send(
+        &d->client, &(struct job_request){"/v1/parked/decisions", shard, .body = buf_bytes(&body)},
+        e));
+    err_clear(e);
+    d->gone[d->n_gone++] = id;
+    return 0;
 }
 
 static int select_id(struct dlq *d, const char *text, struct err *e)
@@ -23,7 +46,7 @@ static int select_id(struct dlq *d, const char *text, struct err *e)
                        d->job, text);
     struct parked_record *r = parked_set_find(&d->all, id, e);
     if (r == NULL)
-        return LEAT_ENOTFOUND;
+        return d->follows_api ? select_gone(d, id, e) : LEAT_ENOTFOUND;
     r->chosen = true;
     return 0;
 }
@@ -107,7 +130,19 @@ int dlq_require_selection(const struct dlq *d, struct err *e)
                    d->args->positional[0]);
 }
 
-int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e)
+static bool follows_api(const struct dlq *d, enum dlq_api_use use)
+{
+    const struct args *a = d->args;
+    struct parked_filter f = filter_of(a);
+    bool has_filter = f.class != NULL || f.key != NULL || f.cause != NULL || f.state != NULL;
+
+    if (use == DLQ_API_NEVER || d->all.remote == NULL || args_has(a, "--http") ||
+        args_has(a, "--dry-run") || args_has(a, "--rate") || args_has(a, "--edited"))
+        return false;
+    return !dlq_by_id(d) || (use == DLQ_API_ALSO_BY_ID && !has_filter);
+}
+
+int dlq_load(struct dlq *d, struct args *a, size_t ids_end, enum dlq_api_use use, struct err *e)
 {
     *d = (struct dlq){.args = a,
                       .job = a->positional[1],
@@ -115,6 +150,8 @@ int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e)
                       .now = clock_wall_ms(clock_system())};
     TRY(job_client_open(&d->client, a, d->job, e));
     TRY(job_client_read_parked(&d->client, a, &d->all, load_shard, e));
+    d->follows_api = follows_api(d, use);
+    d->gone = arena_alloc(&d->arena, (ids_end + a->n_values) * sizeof *d->gone);
     return select_records(d, e);
 }
 

@@ -72,6 +72,8 @@ static int inputs_run(struct args *a)
     if (resumes && a->n_positional < 3)
         return usage_error(a, "resume needs a job and its inputs: leat inputs %s lists them",
                            a->positional[1]);
+    job_client_ignore_unused_login(a);
+    args_ignore(a, resumes ? "--format" : "--from --reason");
     int rc = resumes ? read_from(args_get(a, "--from", NULL), &from, &e) : list(a, &e);
     if (rc == 0 && resumes)
         rc = override_command_run(a, RULING_RESUME, from, &e);

@@ -294,14 +294,6 @@ static const struct outbox_verb *find_outbox_verb(const struct args *a)
     return lists;
 }
 
-static bool lists_option(const char *options, const char *name)
-{
-    for (const char *at = options; (at = strstr(at, name)) != NULL; at++)
-        if (at[strlen(name)] == ' ' || at[strlen(name)] == 0)
-            return true;
-    return false;
-}
-
 static int outbox_run(struct args *a)
 {
     static const char *const once[] = {"--topic", NULL};
@@ -317,14 +309,13 @@ static int outbox_run(struct args *a)
     for (size_t i = 0; i < a->n_values; i++) {
         const char *name = a->values[i].option->name;
 
-        if (lists_option(v->ignores, name))
-            terminal_warning(CODE("setting-without-effect"), "%s ignores %s", v->name, name);
-        else if (!lists_option(v->takes, name) && !lists_option(outbox_options_of_all, name))
+        if (!options_have(v->takes, name) && !options_have(v->ignores, name) &&
+            !options_have(outbox_options_of_all, name))
             return usage_error(a, "%s does not take %s", v->name, name);
-        else if (lists_option("--token-file --ca-file", name) && !args_has(a, "--http") &&
-                 !args_has(a, "--in"))
-            terminal_warning(CODE("setting-without-effect"), "%s is ignored without --http", name);
     }
+    args_ignore(a, v->ignores);
+    if (v->run != list_in)
+        job_client_ignore_unused_login(a);
     return v->run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
 }
 

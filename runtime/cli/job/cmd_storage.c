@@ -40,6 +40,9 @@ static int storage_run(struct args *a)
     struct job_request r = {"/v1/jobs/:job/storage", .action = measure};
     struct err e = {0};
 
+    job_client_ignore_unused_login(a);
+    if (!args_has(a, "--http"))
+        args_ignore(a, "--wait");
     if (job_client_open(&c, a, a->positional[0], &e) != 0)
         return command_failed(a, &e);
     buf_append_byte(&rows, '[');

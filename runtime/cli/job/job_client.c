@@ -11,6 +11,12 @@
 
 enum { DECISION_TIMEOUT_MS = 60000 };
 
+void job_client_ignore_unused_login(struct args *a)
+{
+    if (!args_has(a, "--http"))
+        args_ignore(a, "--token-file --ca-file");
+}
+
 int job_client_open(struct job_client *c, const struct args *a, const char *job, struct err *e)
 {
     *c = (struct job_client){0};
@@ -54,6 +60,8 @@ static const char *path_of(struct job_client *c, const struct job_request *r)
     const char *job = api_client_path(&c->response, "", bytes_str(c->shards.job), "");
     const char *place = strstr(r->route, ":job"), *query = r->query != NULL ? r->query : "";
 
+    if (place == NULL && r->body.n > 0)
+        return arena_printf(a, "%s?shard=%d%s", r->route, r->shard, query);
     if (place == NULL)
         return arena_printf(a, "%s?job=%s&shard=%d%s", r->route, job, r->shard, query);
     return arena_printf(a, "%.*s%s%s?shard=%d%s", (int)(place - r->route), r->route, job,

@@ -37,7 +37,7 @@ struct job_target {
 };
 
 struct job_request {
-    const char *route; // its path; the job replaces ":job", or else is the parameter `job`
+    const char *route; // its path; the job replaces ":job", or else is a GET's parameter `job`
     int shard;
     const char *query;  // further parameters, each after a "&"; may be NULL
     struct bytes body;  // empty for a GET
@@ -48,6 +48,9 @@ struct job_request {
 };
 
 #define JOB_ACTIONS_ROUTE "/v1/jobs/:job/actions"
+
+// Notes the options that only the server of --http needs as ignored, if there is no --http.
+void job_client_ignore_unused_login(struct args *a);
 
 // Finds the shards of the job that the command's options select. Call job_client_close even after a
 // failure. A client that has only `shards` set is open too.

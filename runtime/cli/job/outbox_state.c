@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/job/outbox_state.h"
 
+#include "runtime/datadir/admin.h"
 #include "runtime/jobs/actions/outbox_backlog.h"
 #include "runtime/jobs/actions/sink_backlog.h"
 #include "runtime/record/json_put.h"
@@ -29,8 +30,9 @@ static int read_outbox(const struct job_target *t, void *shards, struct buf *out
 
     TRY(backlog_read(t->data_dir, t->db, t->arena, &b, e));
     TRY(sink_queues_read(t->db, t->arena, &sinks, e));
-    bool has_server =
-        (b != NULL || sinks.n > 0) && job_client_send(&server, &live, &(struct err){0}) == 0;
+    // After a crash, another program may listen at the address in admin.json.
+    bool has_server = (b != NULL || sinks.n > 0) && !admin_is_stale(t->data_dir) &&
+                      job_client_send(&server, &live, &(struct err){0}) == 0;
 
     json_put_open(out, NULL, '{');
     json_put_text(out, "matching", backlog_matching(t->db, t->job, matching) ? matching : NULL);

@@ -70,6 +70,7 @@ static int run_override(const struct job_target *t, void *arg, struct buf *out, 
     c->deadline_ms = 0;
     int rc = override_respond(&c->request, t->arena, &result, out, e);
 
+    c->request.db = NULL; // it was in the target's arena
     c->n_selected = result.n;
     return rc;
 }
@@ -484,6 +485,8 @@ int override_command_run(const struct args *a, enum ruling_kind kind, int64_t fr
     TRY(choose_sinks(&c, e));
     TRY(override_check_shards(kind, c.request.job, c.client.shards.count, e));
     TRY(job_client_check_shards(&c.client, e));
+    if (c.client.shards.remote == NULL) // a usage error comes before that of a missing database
+        TRY(override_validate(&c.request, e));
     if (kind == RULING_RESUME) {
         TRY(check_reads(&c.client, e));
         TRY(limit_to_stopped(&c, e));

@@ -60,7 +60,7 @@ int override_check_shards(enum ruling_kind kind, const char *job, int n_shards, 
                    n_shards, job);
 }
 
-static int validate(const struct override_request *r, struct err *e)
+int override_validate(const struct override_request *r, struct err *e)
 {
     if (ruling_is_about_all(r->kind) && r->n_topics > 0)
         return err_set(e, LEAT_EUSAGE, "%s applies to all outputs of a job, and takes no topic",
@@ -247,7 +247,7 @@ static int apply(struct override_request *r, struct arena *a, struct override_re
 int override_run(struct override_request *r, struct arena *a, struct override_result *out,
                  struct err *e)
 {
-    int rc = validate(r, e);
+    int rc = override_validate(r, e);
 
     *out = (struct override_result){0};
     if (rc == 0 && override_is_for_sinks(r->kind))

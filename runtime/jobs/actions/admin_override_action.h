@@ -45,6 +45,8 @@ struct override_request {
     bool is_declined; // the actions were only for a stopped version, and there is none
 };
 
+// Returns LEAT_EUSAGE if the request's parts contradict each other. It does not read `db`.
+int override_validate(const struct override_request *r, struct err *e) LEAT_CHECKED;
 // Validates and submits the request, and waits for its outcomes, which are allocated in the arena.
 int override_run(struct override_request *r, struct arena *a, struct override_result *out,
                  struct err *e) LEAT_CHECKED;

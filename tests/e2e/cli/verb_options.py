@@ -6,6 +6,7 @@ An option has an effect if it changes the exit code, the output or the state aft
 value that is invalid, which a verb can notice only by reading the option.
 """
 import re
+import shlex
 import shutil
 import sys
 import unittest
@@ -17,6 +18,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.server import Server, free_port, leat, main, until
 
 JOB = 'job "j" { version = 1, edition = 4 } from "in" :to "out"'
+FAILING = """job "p" { version = 1, edition = 4, errors = { retry = {} } }
+from "bad" { key = "id" } :into(table "t" [[ id text primary key, n integer check (n > 0) ]],
+                                { id = "id", n = "n" })"""
+HOOKS = """job "h" { version = 1, edition = 4 }
+local seen = table "seen" [[ id text primary key ]]
+from "bad" :into(seen, { id = "id" })
+seen:changes() :http "crm" """
 SCHEMA = '{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}'
 CLOSED = f"127.0.0.1:{free_port()}"
 VALUES = {"--format": "csv", "--http": CLOSED, "--brokers": f"{CLOSED} --timeout 1",
@@ -44,6 +52,16 @@ UNSEEN = {
     "schema register": "--force",
     "schema delete": "--yes",
     "schema import": "--user --password-file --ca --registry --ca-file --format",
+    "dlq edit": "--force --bytes",
+    "dlq retry": "--overwrite --render --behind",
+    "dlq undo": "--edited",
+    "dlq skip": "--yes",
+    "dlq export": "--json",
+    "outbox --in": "--in",
+    "outbox send": "--reason --dry-run",
+    "outbox drop": "--yes",
+    "outbox backfill": "--reason --wait",
+    "outbox repair": "--dry-run --reason --yes",
 }
 
 
@@ -58,6 +76,9 @@ class Verb:
 ACL = "--allow-principal User:u --topic in"
 NO_ACLS = "acl remove --topic in --resource-pattern-type any --yes"
 TOKEN, USER = ["token remove t", "token add t --read j"], ["user remove u", "user add u --generate"]
+UNDO = ["dlq undo p 1"]
+EDITED = [*UNDO, "dlq edit p 1 edited.json"]
+RULING = "query h 'select reason from _leat_rulings order by id desc limit 1'"
 # The key "" stands for the command without a verb.
 VERBS = {
     "token": {"list": Verb("", TOKEN),
@@ -95,24 +116,38 @@ VERBS = {
                "pull": Verb("s", ["schema pull s"]),
                "delete": Verb("d --yes", ["schema register s.avsc --subject d"]),
                "import": Verb(f"ftp://{CLOSED}")},
+    "dlq": {"list": Verb("p"), "show": Verb("p --key a"), "causes": Verb("p"), "export": Verb("p"),
+            "retry": Verb("p 2"), "edit": Verb("p 1 edited.json", UNDO),
+            "undo": Verb("p 1", EDITED),
+            "skip": Verb("p 1 --reason test", UNDO, "dlq list p --skipped")},
+    "inputs": {"": Verb("j"), "resume": Verb("h bad --reason test", state=RULING)},
+    "outbox": {"pause": Verb("h crm", state=RULING), "": Verb("h", ["outbox pause h"]),
+               "--in": Verb(), "resume": Verb("h crm", state=RULING), "send": Verb("j"),
+               "drop": Verb("h crm --reason test", ["outbox drop h crm --reason empty"], RULING),
+               "accept": Verb("h", state=RULING), "match": Verb("h", state=RULING),
+               "backfill": Verb("h crm"), "repair": Verb("h crm")},
+    "storage": {"": Verb("j")},
 }
-# The commands whose verbs this test does not try. The words of `completion` are operands.
-UNTRIED = {"completion", "dlq", "inputs", "outbox"}
 
-server = Server("--topic", "in=1", "--topic", "out=1")
+server = Server("--topic", "in=1", "--topic", "out=1", "--topic", "bad=1",
+                settings=f'return {{ sinks = {{ crm = {{ http = "http://{CLOSED}/" }} }} }}')
 
 
 def run(line: str) -> tuple[int, str, str]:
-    done = leat(*line.split(), stdin="a-long-password\n", code=None, cwd=server.folder)
+    done = leat(*shlex.split(line), stdin="a-long-password\n", code=None, cwd=server.folder)
     return done.code, done.out, done.err
 
 
 def setUpModule() -> None:
-    server.args.insert(0, server.file("job.lua", JOB))
+    server.args += [server.file("job.lua", JOB), server.file("p.lua", FAILING),
+                    server.file("h.lua", HOOKS)]
+    server.file("edited.json", '{"id": "a", "n": -2}')
     server.file("s.avsc", SCHEMA)
     server.start()
     Path(server.file("token", server.token)).chmod(0o600)
     server.produce("in", {})
+    server.produce("bad", {"id": "a", "n": -1}, {"id": "b", "n": -1}, key="id")
+    until("the records are parked", lambda: len(server.get("/v1/parked?job=p").json["items"]) == 2)
     with server.connect() as c:
         until("the offset is committed", lambda: c.offset_commit("g", "in", 0, 0) == 0)
     for line in "schema register s.avsc", "backup backups":
@@ -146,7 +181,7 @@ class Options(unittest.TestCase):
         for command in re.findall(r"^  ([a-z]+)  ", leat("--help").out, re.M):
             usage = leat(command, "--help").out.partition("[options]")[2].partition("\n\n")[0]
             verbs = set(re.findall(r"(?<![\w.-])[a-z][a-z-]+(?![\w.-])", usage))
-            if command not in UNTRIED:
+            if command != "completion":  # its words are operands
                 self.assertLessEqual(verbs, set(VERBS.get(command, {})), command)
 
     def test_no_option_is_ignored_silently(self) -> None:
@@ -170,7 +205,9 @@ class Options(unittest.TestCase):
 
     def test_an_option_that_a_release_ignored_only_warns(self) -> None:
         for line, option in (("token rotate w", "--deploy j"), ("backup list backups", "--keep 1"),
-                             ("groups show g", "--yes"), ("time j", "--accept")):
+                             ("groups show g", "--yes"), ("time j", "--accept"),
+                             ("dlq list p", "--dry-run"), ("dlq undo p 2", "--reason x"),
+                             ("inputs j", "--from 0"), ("storage j", "--wait 1s")):
             run("token add w --read j")
             code, _, err = run(f"{line} {option}")
             self.assertEqual(code, 0, err)

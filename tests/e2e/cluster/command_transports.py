@@ -29,7 +29,7 @@ TOPICS = [word for name in ("in", "out", "events") for word in ("--topic", f"{na
 # The fields that differ between two runs, of which only the types are compared.
 VARYING = {"parked_at", "timestamp", "time", "since", "first", "last", "topic_id", "bytes",
            "started_at", "ended_at"}
-FILES = "without a server"
+FILES, STANDBY = "without a server", "beside a standby"
 
 
 def stable(value: Any) -> Any:
@@ -62,7 +62,7 @@ class Transports(unittest.TestCase):
             self.servers[name] = self.enterContext(s)
         cluster = self.enterContext(Cluster(*TOPICS, jobs=JOBS, settings=settings))
         self.owners = [*self.servers.values(), cluster.leader()]
-        self.servers["beside a standby"] = cluster.followers()[0]
+        self.servers[STANDBY] = cluster.followers()[0]
 
     def run_over(self, name: str, words: tuple[Any, ...], stdin: str, code: int | None) -> Result:
         s = self.servers[name]
@@ -90,6 +90,10 @@ class Transports(unittest.TestCase):
                 got[0]["by"] = "server"
                 if "outcomes" in expected[0]:  # only a running job has any
                     got[0]["outcomes"] = expected[0]["outcomes"]
+            if name == STANDBY and words[:2] == ("dlq", "list") and "--edited" not in words:
+                for row in got[0]:
+                    self.assertEqual((row["parked_at"], row["time"]), ("str", "str"))
+                    row.update(parked_at="int", time="int")
             self.assertEqual(got, expected, (name, words))
         return expected
 
@@ -137,6 +141,31 @@ class Transports(unittest.TestCase):
             self.assertEqual(rows[-1],
                              {"shard": 0, "kind": "total", "name": "on disk", "bytes": "int"}, name)
 
+    def test_dlq_follows_the_http_api_beside_a_standby(self) -> None:
+        def dlq(verb: str, *words: Any, stdin: str = "", code: int = 0) -> str:
+            data = self.servers[STANDBY].data
+            return str(leat("dlq", verb, "shop", *words, "-d", data, stdin=stdin, code=code).out)
+
+        owner = self.owners[-1]
+        self.produce("in", *({"id": key, "n": -1} for key in "abc"))
+        self.wait_for_parked(1, 1, 1)
+        item = owner.get("/v1/parked?job=shop").json["items"][0]
+        listed = json.loads(dlq("list", "--json"))[0]
+        self.assertEqual({field: listed[field] for field in item}, item)
+        for words, header in (
+                (["list"], "id,topic,partition,offset,key,type,class,state,behind,message"),
+                (["causes"], "cause,records,keys,behind,class,line,message"),
+                (["skip", "2", "-r", "x"], "id,outcome,class,message")):
+            self.assertEqual(dlq(*words, "--format", "csv").splitlines()[0], header)
+        dlq("edit", 1, "--retry", stdin='{"id": "a", "n": 1}')
+        for verb, done in (["retry"], "retried"), (["skip", "-r", "x"], "skipped"):
+            self.assertEqual(json.loads(dlq(*verb, "2", "1", "--json")), {
+                done: [2, 1], "by": "server",
+                "outcomes": [{"id": 2, "outcome": "skipped"}, {"id": 1, "outcome": "gone"}]})
+            self.assertIn("1  already reprocessed", dlq(*verb, "1"))
+            dlq(*verb, "99", code=1)
+        leat("dlq", "retry", "shop", 1, "--data", owner.data, code=1)
+
     def test_topics_of_the_outbox(self) -> None:
         for verb in ("send", "drop"):
             for s in self.owners:
@@ -155,8 +184,8 @@ class Transports(unittest.TestCase):
         for verb in ("accept", "match"):
             self.compare("outbox", verb, "shop", "--dry-run")
             # Beside a standby, the job must be waiting for the action.
-            self.compare("outbox", verb, "shop", but=("beside a standby",))
-            self.run_over("beside a standby", ("outbox", verb, "shop"), "", 1)
+            self.compare("outbox", verb, "shop", but=(STANDBY,))
+            self.run_over(STANDBY, ("outbox", verb, "shop"), "", 1)
 
     def test_sinks_of_the_outbox(self) -> None:
         self.assertEqual(self.compare("outbox", "pause", "hooks", "-r", "x")[0]["pause"], ["crm"])
@@ -180,11 +209,12 @@ class Options(unittest.TestCase):
         s.args.append(s.file("shop.lua", JOB))
         self.enterContext(s)
         for words, code, said in (
-                ("shop --reason x", 0, "the list ignores --reason"),
-                ("--in --dry-run", 0, "--in ignores --dry-run"),
-                ("accept shop --yes", 0, "accept ignores --yes"),
-                ("accept shop --format csv", 0, "accept ignores --format"),
-                ("shop --ca-file x", 0, "--ca-file is ignored without --http"),
+                ("shop --reason x", 0, "--reason is ignored"),
+                ("--in --dry-run", 0, "--dry-run is ignored"),
+                ("accept shop --yes", 0, "--yes is ignored"),
+                ("accept shop --format csv", 0, "--format is ignored"),
+                ("shop --ca-file x", 0, "--ca-file is ignored"),
+                ("accept unknown out", 2, "takes no topic"),
                 ("shop --wait", 2, "the list does not take --wait"),
                 ("pause shop --topic out", 2, "pause does not take --topic"),
                 ("send shop --in", 2, "send does not take --in"),
@@ -192,6 +222,9 @@ class Options(unittest.TestCase):
             with self.subTest(words):
                 self.assertIn(said, leat("outbox", *words.split(), "--data", s.data, code=code).err)
         self.assertEqual(leat("outbox", "accept", "shop", "-r", "x", "--data", s.data).err, "")
+        self.assertEqual(leat("outbox", "accept", "shop", "--format=json", "-d", s.data).err, "")
+        failed = leat("outbox", "send", "shop", "--yes", "--json", "--data", s.data, code=1)
+        self.assertIn("error", json.loads(failed.err))
 
 
 if __name__ == "__main__":
