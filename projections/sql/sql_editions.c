@@ -5,6 +5,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/sql/sql_prepare.h"
+#include "runtime/plan/editions/editions.h"
 
 struct search {
     struct sql_request request;
@@ -27,8 +28,12 @@ static void visit(struct search *s, const char *sql, int line)
 
 static void visit_all(struct search *s, const struct plan *p, struct arena *a)
 {
-    for (int i = 0; i < p->n_views; i++)
+    for (int i = 0; i < p->n_views; i++) {
+        if (s->line == 0 && s->request.ddl->views[i].is_inexact &&
+            (s->rules & RULE_BIT(RULE_EXACT_STORED_VIEWS)) != 0)
+            s->line = p->views[i].line;
         visit(s, p->views[i].sql, p->views[i].line);
+    }
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++) {
         s->request.named = q;
         visit(s, q->sql, q->line);

@@ -245,10 +245,13 @@ static struct bytes as_date(struct typer *t, struct call *c, int i)
 // SQLite, a query runs without it and has a remark, so it does not count as a conversion.
 static void keep_digits(struct typer *t, struct sql_item *x)
 {
+    const char *needs_leat = t->needs_leat;
     bool edited = t->edited;
 
     typer_wrap(t, x, "_leat_json(", ")");
     t->edited = edited;
+    t->needs_leat = needs_leat;
+    t->features |= SQL_KEEPS_DIGITS;
     t->expanded = true;
 }
 

@@ -29,9 +29,9 @@ static int prepare_written(struct sql_request *q, struct arena *a, struct sql_pr
     // SQLite counts the hidden columns of a materialized view in `*`.
     if (rc < 0 && strstr(why.text, " columns") != NULL && sql_hide_columns(q, a, NULL))
         rc = db_prepare_bytes(q->db, with_views(q, q->sql, a), &out->s, &why);
-    // A view that is supplied as a CTE nests more deeply, and its columns are in no schema.
-    if (rc < 0 && with_views(q, q->sql, a).p != q->sql.p &&
-        (strstr(why.text, "stack overflow") != NULL || strstr(why.text, "column: main.") != NULL))
+    // A view that is supplied as a CTE has its conversions already.
+    if (rc < 0 && strstr(why.text, "stack overflow") != NULL &&
+        with_views(q, q->sql, a).p != q->sql.p)
         return sql_explain_rewrite_error(err_forward(e, rc, &why), e);
     if (rc < 0) {
         query_error_explain(q->ddl, q->sql, &why);

@@ -131,10 +131,10 @@ static void read_view(struct typer *t, const struct jobview *v, size_t at, struc
     out->n = r.n;
     tree_from(t, out, FROM_SELECT, 0);
     inner.expanded |= !t->stored && sql_fence(sql, true, t->arena).p != sql.p; // old files lack it
-    if (!(inner.edited || inner.expanded) || t->tree != NULL)
+    if (!(inner.edited || inner.expanded) || t->tree != NULL || t->keeps_views)
         return;
     t->expanded = true;
-    t->edited = t->edited || (inner.edited && inner.needs_leat != NULL);
+    t->edited = t->edited || inner.needs_leat != NULL;
     t->needs_leat = t->needs_leat != NULL ? t->needs_leat : inner.needs_leat;
     t->tokens[at].replacement = arena_printf(t->arena, "(%.*s)", BYTES_FMT(typer_close(&inner)));
     if (at >= 2 && sql_is_punct(t->tokens[at - 1].t, '.'))

@@ -103,6 +103,7 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
                       .ddl = q->ddl,
                       .named = q->named,
                       .file = q->file,
+                      .keeps_views = q->keeps_views,
                       .stored = q->json,
                       .json = q->json || edition_has(q->ddl->edition, RULE_RESULT_TYPES),
                       .declared_only = q->declared_only,

@@ -15,6 +15,7 @@ enum sql_feature {
     SQL_USES_JSON_TREE = 8,
     SQL_MAY_USE_ZONE = 16,  // a local date, or a string as a time, which may name a time zone
     SQL_COMPUTES_WIDE = 32, // a call of a function for decimals of more than 18 digits
+    SQL_KEEPS_DIGITS = 64,  // a call of the function that gives a float all its digits in JSON
 };
 
 struct sql_typed {
@@ -37,8 +38,9 @@ struct sql_request {
     // The named query whose declaration gives the parameters' types; NULL: they are untyped.
     const struct plan_query *named;
     struct bytes sql;
-    bool names; // rewritten result columns must keep their names
-    bool file;  // the SQL is a plain view as ctx.db:sql reads it, with fewer conversions
+    bool names;       // rewritten result columns must keep their names
+    bool file;        // the SQL is a plain view as ctx.db:sql reads it, with fewer conversions
+    bool keeps_views; // views are not inlined, because they will be read with their conversions
     // The SQL is a materialized view. JSON functions yield the type json, and embed arguments of
     // that type instead of quoting them.
     bool json;

@@ -162,6 +162,7 @@ struct typer {
     int depth;              // the current nesting depth of expressions, SELECTs and views
     bool ascii;             // use SQLite's built-in, ASCII-only lower, upper and like
     bool file;              // see sql_request
+    bool keeps_views;       // see sql_request
     bool stored;            // the SQL is a materialized view
     bool json;              // JSON functions yield the type json
     bool declared_only;     // see sql_request

@@ -6,12 +6,16 @@
 //
 //   select * from days      WITH "_leat:days" ("day") AS (select date(_leat_show(at, 't')) ...),
 //                           "days" AS (SELECT * FROM "_leat:days") select * from days
+//
+// There are two exceptions. Without RULE_EXACT_STORED_VIEWS, a view stays in the file if it has a
+// conversion with SQLite's nearest functions, such as the ASCII-only lower(). And below the feature
+// level of ABSENT_VIEWS, the file also gets the absent views, which only release 0.3.0 reads.
 #ifndef LEAT_PROJECTIONS_SQL_STORED_VIEWS_H
 #define LEAT_PROJECTIONS_SQL_STORED_VIEWS_H
 
 #include "projections/tables/ddl.h"
 
-// Converts `v`, which is in `scratch` as it is written, or decides that the file cannot have it.
+// Converts `v`, which v->create has put into `scratch`, or decides that the file cannot have it.
 // `select` is its SQL without hidden columns, and `all` is a prepared SELECT * from it.
 void stored_view_convert(struct db *scratch, const struct ddl *d, struct bytes select,
                          struct db_stmt *all, struct arena *a, struct jobview *v);

@@ -65,11 +65,12 @@ struct jobindex {
 struct jobview {
     const char *name;
     const char *sql;        // the SELECT as it is written
-    const char *create;     // the statement that stores it; NULL if it is absent from the file
-    const char *why_absent; // NULL if it is stored
+    const char *create;     // the statement that stores it; NULL if the file does not get it
+    const char *why_absent; // NULL if leat reads it from the file
     const char *converted;  // an absent view's SELECT over stored values
     const char *cte;        // an absent view's definition in a WITH
     bool queries_only;      // it computes with wide decimals, so only leat's queries can read it
+    bool is_inexact;        // it is absent only under RULE_EXACT_STORED_VIEWS
 };
 
 struct ddl {

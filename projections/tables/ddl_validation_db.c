@@ -3,6 +3,7 @@
 // The scratch database: an empty in-memory database in which the plan's tables are created, so that
 // SQLite validates them before any file is touched.
 #include <string.h>
+#include <strings.h>
 
 #include "projections/jobfile_internal.h"
 #include "projections/system_tables.h"
@@ -50,17 +51,34 @@ static int check_columns(const struct plan *p, const struct ddl *d, struct err *
     return rc;
 }
 
+static bool is_reserved_by_leat(const char *name)
+{
+    return strncasecmp(name, "_leat", strlen("_leat")) == 0;
+}
+
+static bool reads_system_table(const char *sql, struct arena *a)
+{
+    struct sql_tables reads = sql_tables_read(bytes_str(sql), NULL, NULL, a);
+
+    for (int i = 0; i < reads.n; i++)
+        if (is_reserved_by_leat(reads.uses[i].name))
+            return true;
+    return reads.is_all;
+}
+
 // Views and queries may read the system tables. Few do, and creating those tables takes longer than
 // everything else here.
 static bool needs_system_tables(const struct plan *p)
 {
+    struct arena a = {0};
+    bool needs = false;
+
     for (int i = 0; i < p->n_views; i++)
-        if (strcasestr(p->views[i].name, "_leat") || strcasestr(p->views[i].sql, "_leat"))
-            return true;
+        needs |= is_reserved_by_leat(p->views[i].name) || reads_system_table(p->views[i].sql, &a);
     for (int i = 0; i < p->n_queries; i++)
-        if (strcasestr(p->queries[i].sql, "_leat"))
-            return true;
-    return false;
+        needs |= reads_system_table(p->queries[i].sql, &a);
+    arena_deinit(&a);
+    return needs;
 }
 
 int ddl_build(struct db *scratch, const struct plan *p, struct arena *a, struct ddl *out,

@@ -61,6 +61,8 @@ bool plan_sql_uses_table(struct plan *p, struct bytes sql, const struct plan_tab
 {
     struct sql_tables uses = sql_tables_read(sql, view_select, p, &p->arena);
 
+    for (int i = 0; i < uses.n; i++) // a CTE does not shadow the table that a statement writes
+        uses.uses[i].is_shadowed = false;
     return table->select == NULL && sql_tables_include(&uses, table->name);
 }
 

@@ -13,6 +13,8 @@
 
 #include <string.h>
 
+#include "runtime/base/sql_text.h"
+
 enum { ROWS_SHOWN = 5, DEADLINE_MS = 60000 };
 
 const char *const invariant_options[] = {"--invariant", "--holds", "--finally"};
@@ -77,7 +79,9 @@ int invariant_validate(const struct invariant *v, struct query_reader *empty, st
         return 0;
     buf_append_cut(&sql, bytes_str(v->sql), 48);
     err_set(e, LEAT_EUSAGE, "%s \"%s\": %s%s", invariant_options[v->kind], buf_cstr(&sql), why.text,
-            strcasestr(v->sql, "select") == NULL ? examples[v->kind == INVARIANT_TRUE] : "");
+            sql_after(bytes_str(v->sql), "select", NULL) == NULL
+                ? examples[v->kind == INVARIANT_TRUE]
+                : "");
     buf_deinit(&sql);
     return LEAT_EUSAGE;
 }

@@ -62,7 +62,8 @@ const char *edition_differences(const struct plan *p, int one, int other, struct
     struct buf names = BUF_EMPTY;
 
     for (enum language_rule rule = 0; rule < EDITION_RULES; rule++)
-        if (rule != RULE_COMPLETE_RESULTS && // it changes no stored row and no output
+        // These two change no stored row and no output.
+        if (rule != RULE_COMPLETE_RESULTS && rule != RULE_EXACT_STORED_VIEWS &&
             edition_has(one, rule) != edition_has(other, rule) && plan_rule_line(p, rule) != 0)
             buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", edition_rules[rule].name);
     return arena_move_str(a, &names);

@@ -600,6 +600,11 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
                                  "the server numbers it, and decides how to deploy each edit",
                                  false, line_unknown},
+    [RULE_EXACT_STORED_VIEWS] = {"exact-stored-views", 5,
+                                 "other programs read a view with SQLite's own lower, upper, like, "
+                                 "floats in JSON and arithmetic",
+                                 "a view whose rows could differ is absent from the file", false,
+                                 line_of_sql},
 };
 
 bool edition_has(int edition, enum language_rule rule)

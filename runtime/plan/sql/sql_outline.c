@@ -89,7 +89,9 @@ static void add_use(struct outliner *o, enum expected place)
 
     if (use.has_schema)
         advance(o);
-    if (place != WRITTEN_TABLE && sql_is_punct(look_ahead(o, 1), '(')) // a table-valued function
+    // A table-valued function is not listed. SQLite takes x IN t() for x IN t.
+    if (place != WRITTEN_TABLE && sql_is_punct(look_ahead(o, 1), '(') &&
+        !sql_is_punct(look_ahead(o, 2), ')'))
         return;
     use.name = sql_name(o->token, o->arena);
     use.name_text = text_since(o, start);
@@ -114,13 +116,27 @@ static void end_level(struct outliner *o)
 
 // --- clauses ---
 
+// Tests whether CTEs follow the current token, WITH, which may also be a table or an operand.
+static bool begins_ctes(const struct outliner *o)
+{
+    struct sql_token name = look_ahead(o, 1);
+
+    if (o->level.has_select ||
+        (o->n_outer > 0 ? !sql_is_punct(o->before, '(') : o->level.clause != CLAUSE_OTHER))
+        return false;
+    if (sql_is(name, "recursive") || sql_is(look_ahead(o, 2), "as"))
+        return name.kind != SQL_PUNCT;
+    return sql_is_punct(look_ahead(o, 2), '(') && name.kind != SQL_PUNCT &&
+           !sql_is_any(name, "in is not and or between like glob regexp match");
+}
+
 // Returns the clause that the current token begins, or N_CLAUSES. WITH, WINDOW and OFFSET can also
 // be names.
 static enum sql_clause clause_begun(struct outliner *o)
 {
     struct sql_token t = o->token;
 
-    if (sql_is(t, "with") && !o->level.has_select && sql_is_alias(look_ahead(o, 1)))
+    if (sql_is(t, "with") && begins_ctes(o))
         return CLAUSE_WITH;
     if (sql_is_any(t, "select values"))
         return CLAUSE_SELECT;

@@ -265,7 +265,7 @@ class StoredText(unittest.TestCase):
 
 
 VIEWS = """
-job "j" { edition = 4 }
+job "j" { edition = 5 }
 from "in" :into(table "t" [[ id integer primary key, amount decimal(10,2), at time, town text ]])
 from "ask" :map(function(_, ctx) return ctx.db:sql("select max(id) as id from days")[1] end)
   :into(table "seen" "id integer primary key")
@@ -273,18 +273,19 @@ view "large" "select id from t where amount > 10"
 view "days" "select id, date(at) as day, (select count(*) from t) from t where amount > 10"
 view "towns" "select id from t where lower(town) = 'évry'"
 view "ids" "select id from t"
+view "third" "select json_array(id / 3.0) as a from t"
 view "unanalyzed" "select day from main.days where id in ids"
 view("kept", "select id, day from days", { materialized = true, full_scan = true })
 """
 
 
 class StoredViews(unittest.TestCase):
-    """A view has the same rows in every program, or the file does not have it."""
+    """Under the rule exact-stored-views, a view has the same rows in every program or is absent."""
 
-    def setUp(self) -> None:
+    def start(self, job: str = VIEWS) -> None:
         self.server = Server("--topic", "in=1", "--topic", "ask=1")
         self.addCleanup(self.server.close)
-        self.job = self.server.file("job.lua", VIEWS)
+        self.job = self.server.file("job.lua", job)
         self.server.args.insert(0, self.job)
         self.server.start()
         self.send("in", {"id": 1, "amount": "12.50", "at": AT, "town": "Évry"},
@@ -306,6 +307,7 @@ class StoredViews(unittest.TestCase):
                             " and name not glob '_leat*' order by 1")
 
     def test_only_leat_reads_a_view_that_needs_its_functions(self) -> None:
+        self.start()
         self.assertEqual(self.stored(), [("ids",), ("large",)])
         self.assertEqual(self.outside("select * from large"), [(1,)])
         day = [{"day": "2026-03-05"}]
@@ -322,15 +324,43 @@ class StoredViews(unittest.TestCase):
         self.assertEqual(self.rows("select cast(amount as clob) as a from t where id = 1"),
                          [{"a": "12.50"}])
 
+    def test_before_edition_5_a_converted_view_stays_in_the_file(self) -> None:
+        self.start(VIEWS.replace("edition = 5", "edition = 4"))
+        self.assertEqual(self.stored(), [("ids",), ("large",), ("third",), ("towns",)])
+        self.send("in", {"id": 3, "town": "éVRY"})
+        self.assertEqual(self.outside("select * from towns"), [(3,)])
+        self.assertEqual(self.rows("select * from towns"), [{"id": 1}, {"id": 3}])
+        notes = json.loads(leat("check", self.job, "--json").out)["edition_notes"]
+        self.assertEqual([note["rule"] for note in notes], ["exact-stored-views"])
+        self.server.file("job.lua", VIEWS.replace("edition = 5", "version = 1, edition = 5"))
+        leat("reload", "j", "--data", self.server.data)
+        self.assertEqual(self.stored(), [("ids",), ("large",)])
+
+    def test_a_column_of_an_absent_view_may_have_a_schema(self) -> None:
+        self.start(VIEWS + 'view "outer" "select main.days.id from days"')
+        for sql in ("select main.days.id from days", 'select"main" . "days".id from main.days',
+                    "select id from days where main.days.id = 1", 'select * from "outer"'):
+            self.assertEqual(self.rows(sql), [{"id": 1}], sql)
+
+    def test_a_long_chain_of_absent_views_can_be_read(self) -> None:
+        job = VIEWS.replace("max(id) as id from days", "max(id) as id from v30")
+        job += 'view "v0" "select id from days"\n'
+        self.start(job + "".join(f'view "v{i + 1}" "select id from v{i}"\n' for i in range(30)))
+        self.assertEqual(self.rows("select id from v30"), [{"id": 1}])
+        self.send("ask", {})
+        self.assertEqual(self.rows("select id from seen"), [{"id": 1}])
+
     def test_only_explain_says_why(self) -> None:
+        self.start()
         absent = json.loads(leat("explain", self.job, "--json").out)["absent_views"]
-        self.assertEqual([v["name"] for v in absent], ["days", "towns", "unanalyzed"])
+        self.assertEqual([v["name"] for v in absent], ["days", "towns", "third", "unanalyzed"])
         self.assertIn("view unanalyzed  not in the SQLite file: it reads view days",
                       leat("explain", self.job).out)
         done = leat("check", self.job)
         self.assertNotIn("towns", done.out + done.err)
 
     def test_the_unconverted_view_of_an_earlier_release_is_dropped(self) -> None:
+        self.start()
         self.server.terminate()
         self.outside("create view days as select id, date(at) as day, 0 from t where amount > 10")
         done = leat("query", "j", "select id from days", "--json", "--data", self.server.data)

@@ -5,8 +5,10 @@
 LEAT_BEFORE names a binary of the previous release, for the class PreviousRelease.
 """
 import os
+import sqlite3
 import sys
 import unittest
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -33,6 +35,7 @@ from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "c
 """
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
 EDITION_5 = (ROOT / "tests/golden/edition-5.lua").read_text()
+ABSENT_VIEWS = (ROOT / "tests/golden/absent-views.lua").read_text()
 PREVIOUS_LEVEL, LEVEL = 2, 3
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
 KAFKA = """return { broker = { ["group.min.session.timeout.ms"] = 100,
@@ -130,6 +133,33 @@ class OneRelease(Hosting):
         self.succeeds(first, "nodes", "raise")
         self.succeeds(first, "reload", "j")
         self.runs_edition(5)
+
+    def test_views_leave_the_file_only_at_level_3(self):
+        def stored():
+            with closing(sqlite3.connect(Path(self.owner().data, "jobs", "j", "1.db"))) as db:
+                return db.execute("select count(*) from sqlite_schema"
+                                  " where name in ('days', 'doubled')").fetchone()[0]
+
+        self.create_replicas({"j.lua": ABSENT_VIEWS}, "--hold-level")
+        for process in self.processes:
+            process.start().terminate()
+            Path(process.data, "level").write_text("2\n")
+        self.start()
+        self.broker().produce("events", {"i": 1})
+        self.until("the job has the row", lambda: total(self.owner()) == 1)
+        self.assertEqual(stored(), 2)
+        if "LEAT_BEFORE" in os.environ:
+            standby = next(p for p in self.processes if p is not self.owner())
+            install(standby, os.environ["LEAT_BEFORE"])
+            standby.start()
+            self.until("the old standby has the row", lambda: total(standby) == 1)
+            install(standby, binary())
+            standby.start()
+        self.succeeds(self.processes[0], "nodes", "raise")
+        for process in self.processes:
+            process.terminate()
+        self.start()
+        self.until("they are dropped", lambda: total(self.owner()) == 1 and stored() == 0)
 
     def test_a_configured_edition_5_needs_level_3(self):
         self.create_cluster({"j.lua": JOB}, "--hold-level", "--edition", "5")

@@ -237,6 +237,8 @@ static void tables_are_found_without_a_schema(void **state)
         {"update or ignore a set x = 1, y = 2 from b, c returning x, y", "a b c "},
         {"insert into a (x) select 1 from b where 1 on conflict do update set x = 1, y = 2",
          "a b "},
+        {"select 1 where 1 in a()", "a "},
+        {"select max(with isnull, a, (select 1 from a)) from (b join with c)", "a b with "},
         {"select count(*) from v", "v a v "},
         {"with v as (select 1) select * from v", ""},
         {"select * from (a", "a all"},

@@ -562,10 +562,8 @@ static void views_work_in_plain_sqlite(void **state)
     ok(fx,
        db_query_int(jobfile_of(fx->s)->db, "SELECT count(\"price / 2\") FROM recent", &n, &fx->e));
     assert_int_equal(n, 2);
-    // SQLite alone would compare only a to z without case.
-    assert_int_equal(db_query_int(jobfile_of(fx->s)->db, "SELECT 1 FROM lettered", &n, &fx->e),
-                     LEAT_ESQL);
-    assert_non_null(strstr(fx->e.text, "no such table"));
+    ok(fx, db_query_int(jobfile_of(fx->s)->db, "SELECT count(*) FROM lettered", &n, &fx->e));
+    assert_int_equal(n, 1);
     r->ops->close(r);
 }
 
