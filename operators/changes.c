@@ -131,14 +131,14 @@ static int emit_row(struct operator *o, struct event *ev, struct err *e)
     return rc != 0 ? rc : operator_row_emitted(o, &row, e);
 }
 
-// A row that a muted timer has changed is still published, or its readers would lose the change.
+// A row that a suppressed timer has changed is still published, or readers would lose the change.
 static int emit_change(struct operator *o, struct event *ev, struct err *e)
 {
     struct pending_scope outer;
-    bool was_muted = pending_unmute(o, &outer);
+    bool was_suppressed = pending_allow_rows(o, &outer);
     int rc = operator_emit(o, OUT_MAIN, ev, e);
 
-    if (was_muted)
+    if (was_suppressed)
         pending_end(o, outer);
     return rc;
 }

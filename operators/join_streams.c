@@ -76,7 +76,7 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
 
-// A waiting record that gets its first partner no longer needs to be muted.
+// A waiting record that gets its first partner no longer needs to be suppressed.
 static int drop_mark(struct join *j, struct waiting_record x, struct err *e)
 {
     struct value parts[LANES_PARTS_MAX], v;

@@ -75,7 +75,7 @@ int jobfile_may_open(const struct plan *p, const struct jobfile_options *o,
                      struct err *e) LEAT_CHECKED;
 // Whether the file's job has read or made anything. Read-only, as jobfile_compare.
 int jobfile_used(const char *path, bool *used, struct err *e) LEAT_CHECKED;
-// Whether the file's job has ever published a record, is about to, or has muted one.
+// Whether the file's job has ever published a record, is about to, or has suppressed one.
 int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHECKED;
 // Tests whether it has written to a topic of this name. A file that cannot be read has not.
 bool jobfile_has_written(const char *path, const char *topic);

@@ -36,9 +36,11 @@
     X(UNMATCHED_CANCEL, "DELETE FROM _leat_unmatched WHERE content = ?1 AND n = ?2")               \
     X(UNMATCHED_ADD, "INSERT OR ABORT INTO _leat_unmatched VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"    \
                      " ON CONFLICT DO UPDATE SET n = n + ?3")                                      \
-    X(OWED_ADD, "INSERT OR ABORT INTO _leat_owed VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")   \
-    X(OWED_OUTDATE, "UPDATE OR ABORT _leat_owed SET cause = '' WHERE topic = ?1 AND key = ?2")     \
-    X(OWED_REMOVE, "DELETE FROM _leat_owed WHERE id = ?1")                                         \
+    X(UNPUBLISHED_ADD,                                                                             \
+      "INSERT OR ABORT INTO _leat_owed VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")             \
+    X(UNPUBLISHED_OUTDATE,                                                                         \
+      "UPDATE OR ABORT _leat_owed SET cause = '' WHERE topic = ?1 AND key = ?2")                   \
+    X(UNPUBLISHED_REMOVE, "DELETE FROM _leat_owed WHERE id = ?1")                                  \
     X(OFFSET_LIST, JF_OFFSETS)                                                                     \
     X(OFFSET_INSERT,                                                                               \
       "INSERT OR ABORT INTO _leat_offsets (topic, topic_id, partition, next, epoch,"               \

@@ -105,7 +105,7 @@ static int list_record(struct listing *l, struct stored_record r)
 {
     struct value parts[LANES_PARTS_MAX];
     struct event ev = {.partition = -1, .offset = -1, .time = r.time};
-    bool is_of_join = l->op->holds == HOLDS_UNMATCHED;
+    bool is_of_join = l->op->items == ITEMS_UNMATCHED;
 
     if (is_of_join ? !l->op->kept[r.is_right] || (r.is_done && !l->visitor.matched) : r.is_done)
         return 0;
@@ -114,7 +114,7 @@ static int list_record(struct listing *l, struct stored_record r)
         if (unpack_value(&r.content, &parts[i]) != 0)
             return damaged(l);
     ev.key = key_of(l, r.row_key != NULL ? r.row_key : parts);
-    if (l->op->holds == HOLDS_SORTED && unpack_event(r.content, &ev, &l->arena) != 0)
+    if (l->op->items == ITEMS_SORTED && unpack_event(r.content, &ev, &l->arena) != 0)
         return damaged(l);
     struct pending_item item = is_of_join
                                    ? pending_unmatched(&ev.key, r.is_right, r.time, &l->scratch)
@@ -223,7 +223,7 @@ static int list_window(void *arg, const struct state_key *k, struct bytes blob)
     uint8_t version, n_exact;
 
     if (unpack_u8(&blob, &version) != 0 ||
-        (op->holds == HOLDS_SESSIONS &&
+        (op->items == ITEMS_SESSIONS &&
          (unpack_int(&blob, &end) != 0 || unpack_int(&blob, &due) != 0)) ||
         unpack_u8(&blob, &n_exact) != 0 || (n_exact != 0 && n_exact != l->n_key))
         return damaged(l);
@@ -252,19 +252,19 @@ int pending_list(struct stored_state *s, const struct stored_operator *op, struc
 {
     struct listing l = {.visitor = v, .op = op, .err = e, .alive_from = INT64_MIN};
 
-    switch (op->holds) {
-    case HOLDS_TIMERS:
+    switch (op->items) {
+    case ITEMS_TIMERS:
         return end_listing(&l, list_timers(&l, s));
-    case HOLDS_SORTED:
-    case HOLDS_READINGS:
-    case HOLDS_UNMATCHED:
+    case ITEMS_SORTED:
+    case ITEMS_READINGS:
+    case ITEMS_UNMATCHED:
         return end_listing(&l, list_buffer(&l, s));
-    case HOLDS_QUEUED:
+    case ITEMS_QUEUED:
         return end_listing(&l, s->scan(s, op->id, true, list_queued, &l, e));
-    case HOLDS_WINDOWS:
-    case HOLDS_SESSIONS:
+    case ITEMS_WINDOWS:
+    case ITEMS_SESSIONS:
         return end_listing(&l, list_windows(&l, s));
-    case HOLDS_NOTHING:
+    case ITEMS_NONE:
         break;
     }
     return 0;

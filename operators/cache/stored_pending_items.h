@@ -11,15 +11,15 @@
 struct stored_operator {
     const char *id;
     enum {
-        HOLDS_NOTHING,
-        HOLDS_TIMERS,
-        HOLDS_SORTED,
-        HOLDS_QUEUED,    // the records of a temporal join that waits
-        HOLDS_READINGS,  // the records of a sliding window
-        HOLDS_UNMATCHED, // this and the following are muted by a horizon
-        HOLDS_WINDOWS,
-        HOLDS_SESSIONS
-    } holds;
+        ITEMS_NONE,
+        ITEMS_TIMERS,
+        ITEMS_SORTED,
+        ITEMS_QUEUED,    // the records of a temporal join that waits
+        ITEMS_READINGS,  // the records of a sliding window
+        ITEMS_UNMATCHED, // this and the following are suppressed by a firing bound
+        ITEMS_WINDOWS,
+        ITEMS_SESSIONS
+    } items;
     // For a stream join, by side: whether unmatched records are emitted, and after how long.
     bool kept[PENDING_LANES];
     int64_t ahead[PENDING_LANES];

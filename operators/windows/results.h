@@ -87,7 +87,7 @@ int results_changed(struct results *r, const struct event *cause, struct value *
 // The event of a window that has closed. It points into the arguments and into the arena.
 struct event results_event(struct results *r, struct value *parts, const void *acc, int64_t start,
                            int64_t end, struct arena *a);
-// Counts a record as late if the window that it has entered is muted. Needs *pending_mode != 0.
+// Counts a record as late if its window is suppressed. Needs *pending_mode != 0.
 int results_count_late(struct results *r, struct event *ev, int64_t end,
                        struct err *e) LEAT_CHECKED;
 // Emits a window's event on OUT_FINAL, as a pending item (pending_items.h).

@@ -8,8 +8,8 @@
 //
 // A refusal that would be too long loses whole clauses, which `leat plan` still prints. Each
 // function returns LEAT_EINVAL, with ERR_TAG_CHANGE_REFUSED.
-#ifndef LEAT_PROJECTIONS_UPGRADE_CHANGE_REFUSAL_H
-#define LEAT_PROJECTIONS_UPGRADE_CHANGE_REFUSAL_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_CHANGE_REFUSAL_H
+#define LEAT_PROJECTIONS_DEPLOY_CHANGE_REFUSAL_H
 
 #include "projections/jobfile.h"
 

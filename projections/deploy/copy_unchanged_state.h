@@ -10,8 +10,8 @@
 //   old parked records         copied with their ids; the new version has not processed them
 //   new parked records         skipped if they enter at an unchanged node. The old version has
 //                              counted them, so a retry would count them twice
-#ifndef LEAT_PROJECTIONS_UPGRADE_COPY_UNCHANGED_STATE_H
-#define LEAT_PROJECTIONS_UPGRADE_COPY_UNCHANGED_STATE_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_COPY_UNCHANGED_STATE_H
+#define LEAT_PROJECTIONS_DEPLOY_COPY_UNCHANGED_STATE_H
 
 #include <stdatomic.h>
 

@@ -65,14 +65,12 @@ int current_rows_each_parked(struct store *store,
                              void *arg, struct err *e)
 {
     struct db_stmt *s = NULL;
-    int rc = db_prepare(jobfile_of(store)->db,
-                        "SELECT entry, key FROM _leat_parked WHERE state <> 'skipped' ORDER BY id",
-                        &s, e);
+    int rc = db_query_first(
+        jobfile_of(store)->db,
+        "SELECT entry, key FROM _leat_parked WHERE state <> 'skipped' ORDER BY id", NULL, &s, e);
 
-    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+    for (; rc == 1; rc = db_next(s, e))
         each(arg, db_column_text(s, 0), db_column_blob(s, 1));
-        rc = 0;
-    }
     db_stmt_free(s);
     return rc;
 }

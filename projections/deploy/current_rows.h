@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads all rows of a table or a materialized view, in the form in which changes() emits them.
-#ifndef LEAT_PROJECTIONS_UPGRADE_CURRENT_ROWS_H
-#define LEAT_PROJECTIONS_UPGRADE_CURRENT_ROWS_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_CURRENT_ROWS_H
+#define LEAT_PROJECTIONS_DEPLOY_CURRENT_ROWS_H
 
 #include "runtime/engine/store.h"
 

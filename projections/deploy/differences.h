@@ -17,8 +17,8 @@
 //
 // Whether an operator's rows still mean the same is decided by its fingerprint, which covers
 // everything before it; the comparison of settings is there to say why.
-#ifndef LEAT_PROJECTIONS_UPGRADE_DIFFERENCES_H
-#define LEAT_PROJECTIONS_UPGRADE_DIFFERENCES_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_DIFFERENCES_H
+#define LEAT_PROJECTIONS_DEPLOY_DIFFERENCES_H
 
 #include "projections/deploy/sketch.h"
 #include "runtime/base/buf.h"

@@ -375,7 +375,7 @@ static void changed_place(struct finding *f, int old, int i)
 
 // --- gone ---
 
-// Tests whether an operator may hold timers, windows or records that it has yet to emit.
+// Tests whether an operator may have timers, windows or records that it has yet to emit.
 static bool may_wait(struct finding *f, int node)
 {
     const struct sketch_node *n = &f->was->nodes[node];

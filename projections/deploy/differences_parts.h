@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state of a running comparison, which differences.c and differences_nodes.c share.
-#ifndef LEAT_PROJECTIONS_UPGRADE_DIFFERENCES_PARTS_H
-#define LEAT_PROJECTIONS_UPGRADE_DIFFERENCES_PARTS_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_DIFFERENCES_PARTS_H
+#define LEAT_PROJECTIONS_DEPLOY_DIFFERENCES_PARTS_H
 
 #include "projections/deploy/differences.h"
 

@@ -2,8 +2,8 @@
 //
 // Finds what a new version's database lacks compared with the old version's. Both databases are
 // only read, and may be in use.
-#ifndef LEAT_PROJECTIONS_UPGRADE_MISSING_STATE_H
-#define LEAT_PROJECTIONS_UPGRADE_MISSING_STATE_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_MISSING_STATE_H
+#define LEAT_PROJECTIONS_DEPLOY_MISSING_STATE_H
 
 #include "projections/deploy/version_lineage.h"
 

@@ -12,8 +12,8 @@
 // Only the old plan can read the old accumulators, so the database must have its code.
 //
 // SQLite keeps the undo log of a statement in memory, so no statement changes more than a few rows.
-#ifndef LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H
-#define LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_NEW_RESULTS_H
+#define LEAT_PROJECTIONS_DEPLOY_NEW_RESULTS_H
 
 #include "projections/deploy/sketch.h"
 

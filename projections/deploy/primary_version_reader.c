@@ -35,8 +35,8 @@ static void clear_primary(struct primary *l)
     hashmap_init(&l->resolved, random_entropy_u64());
     hashmap_deinit(&l->parked);
     hashmap_deinit(&l->disorders);
-    hashmap_deinit(&l->meetings);
-    hashmap_init(&l->meetings, random_entropy_u64());
+    hashmap_deinit(&l->operator_watermarks);
+    hashmap_init(&l->operator_watermarks, random_entropy_u64());
     hashmap_init(&l->disorders, random_entropy_u64());
     hashmap_init(&l->parked, random_entropy_u64());
     arena_reset(&l->arena);
@@ -86,7 +86,7 @@ void primary_file_close(struct primary_file *f)
         return;
     hashmap_deinit(&f->primary->parked);
     hashmap_deinit(&f->primary->disorders);
-    hashmap_deinit(&f->primary->meetings);
+    hashmap_deinit(&f->primary->operator_watermarks);
     arena_deinit(&f->primary->arena);
     heap_free(f->primary->offsets);
     clear_actions(f->primary);
@@ -129,11 +129,11 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
                                 .timestamp = r.timestamp,
                                 .edited = copy(l, r.edited),
                                 .entry = copy(l, r.entry),
-                                .holds = copy(l, r.holds),
+                                .locks = copy(l, r.holds),
                                 .value_hash = bytes_hash(r.value, 0),
                                 .skipped = is_skipped ? copy(l, r.reason) : BYTES_NULL,
                                 .message = is_skipped ? copy(l, r.message) : BYTES_NULL,
-                                .is_holding = record_locks_apply(&l->errors, &r),
+                                .locks_keys = record_locks_apply(&l->errors, &r),
                                 .already_published = (int)db_column_int(s, db_column_count(s) - 1) |
                                                      (has_letter ? PUBLISHED_DEAD_LETTER : 0)};
     p->next = hashmap_put(&l->parked, primary_name(&r, &f->name), p);
@@ -153,9 +153,9 @@ static void add_disorder(struct primary_file *f, struct db_stmt *s)
     add_number(f->primary, &f->primary->disorders, s);
 }
 
-static void add_meeting(struct primary_file *f, struct db_stmt *s)
+static void add_operator_watermark(struct primary_file *f, struct db_stmt *s)
 {
-    add_number(f->primary, &f->primary->meetings, s);
+    add_number(f->primary, &f->primary->operator_watermarks, s);
 }
 
 static void add_action(struct primary_file *f, struct db_stmt *s)
@@ -249,12 +249,12 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
         " value ->> '$.errors.park_all' FROM _leat_meta WHERE name = 'plan'";
     static const char parked[] =
         "SELECT *, " PUBLISHED_FLAGS " FROM _leat_parked WHERE " JF_IS_RECORD;
-    static const char amendment[] = "SELECT coalesce(max(id), 0) FROM _leat_journal INDEXED BY"
-                                    " _leat_journal_kind WHERE kind IN ('skip', 'edit', 'undo')";
+    static const char last_action[] = "SELECT coalesce(max(id), 0) FROM _leat_journal INDEXED BY"
+                                      " _leat_journal_kind WHERE kind IN ('skip', 'edit', 'undo')";
     static const char disorders[] =
         "SELECT json_extract(n.value, '$.topic'), json_extract(n.value, '$.disorder_ms') AS ms"
         " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
-    static const char meetings[] =
+    static const char operator_watermarks[] =
         "SELECT fingerprint || ' ' || op, max(coalesce(a, b), coalesce(b, a)) AS w"
         " FROM (SELECT *, " MEETING_AT " AS a, " DELAYED_AT " AS b"
         " FROM (SELECT n.value ->> '$.fingerprint' AS fingerprint, n.value ->> '$.id' AS op"
@@ -270,13 +270,13 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     if (rc == 0)
         rc = read_rows(f, parked, add_parked, e);
     if (rc == 0)
-        rc = db_query_int(f->db, amendment, &f->primary->last_amendment, e);
+        rc = db_query_int(f->db, last_action, &f->primary->last_action, e);
     if (rc == 0)
         rc = read_actions(f, e);
     if (rc == 0)
         rc = read_rows(f, disorders, add_disorder, e);
     if (rc == 0)
-        rc = read_rows(f, meetings, add_meeting, e);
+        rc = read_rows(f, operator_watermarks, add_operator_watermark, e);
     if (rc == 0)
         f->primary->commit_id = id;
     return rc;
@@ -297,7 +297,7 @@ int primary_file_read(struct primary_file *f, struct err *e)
         rc = read_commit(f, id, e);
     if (rc == 0)
         rc = db_query_int(f->db, waiting, &unpublished, e);
-    f->primary->unpublished = unpublished != 0;
+    f->primary->topics_lag = unpublished != 0;
     db_rollback(f->db);
     return rc;
 }

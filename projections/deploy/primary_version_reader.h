@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lets a shadow version of a job read the primary version's offsets and code from its database.
-#ifndef LEAT_PROJECTIONS_INSPECT_PRIMARY_VERSION_READER_H
-#define LEAT_PROJECTIONS_INSPECT_PRIMARY_VERSION_READER_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_PRIMARY_VERSION_READER_H
+#define LEAT_PROJECTIONS_DEPLOY_PRIMARY_VERSION_READER_H
 
 #include "projections/inspect/deadline_journal.h"
 #include "runtime/engine/deploy/primary_version_position.h"
@@ -10,7 +10,7 @@
 struct db;
 struct primary_file;
 
-// `primary` is owned by the caller, and holds what was read until primary_file_close.
+// `primary` is owned by the caller, and keeps what was read until primary_file_close.
 int primary_file_open(struct primary_file **out, const char *path, struct primary *primary,
                       struct err *e) LEAT_CHECKED;
 void primary_file_close(struct primary_file *f); // accepts NULL

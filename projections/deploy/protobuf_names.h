@@ -5,8 +5,8 @@
 // change. A job's code, tables and state have names, which then no longer match.
 //
 // The fingerprint cannot cover these names, because adding one must not require a rebuild.
-#ifndef LEAT_PROJECTIONS_UPGRADE_PROTOBUF_NAMES_H
-#define LEAT_PROJECTIONS_UPGRADE_PROTOBUF_NAMES_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_PROTOBUF_NAMES_H
+#define LEAT_PROJECTIONS_DEPLOY_PROTOBUF_NAMES_H
 
 #include "projections/deploy/sketch.h"
 

@@ -11,7 +11,7 @@
 #define ITEM " WHERE op = ?1 AND key = ?2 AND name = ?3"
 #define INSERT(columns) "INSERT OR FAIL INTO _leat_pending (op, key, name, kind, at, " columns ")"
 #define UPDATE "UPDATE OR FAIL _leat_pending SET "
-#define IS_OWED "(debt OR in_old = 1 AND NOT in_new)"
+#define IS_UNPUBLISHED "(debt OR in_old = 1 AND NOT in_new)"
 #define OF_KEY " WHERE op = ?1 AND key = ?2"
 #define START "CAST(CAST(name AS TEXT) AS INTEGER)" // of a window
 #define GIVEN_START "CAST(CAST(?3 AS TEXT) AS INTEGER)"
@@ -30,7 +30,7 @@ enum statement {
     UNREACHED,
     REACHED,
     DROP_CAUSE,
-    OWED,
+    UNPUBLISHED,
     DISCARD,
     COUNTERPART,
     PARTS,
@@ -40,7 +40,7 @@ enum statement {
     STATEMENTS
 };
 
-// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its debt. in_new is
+// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its cause. in_new is
 // 2 for a timer or deadline that the old version has at another time, and counts other items.
 static const char *const statements[STATEMENTS] = {
     [FORGET] = "DELETE FROM _leat_pending" ITEM,
@@ -66,7 +66,7 @@ static const char *const statements[STATEMENTS] = {
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
     [DROP_CAUSE] = UPDATE "cause = NULL" ITEM,
-    [OWED] = "SELECT 1 FROM _leat_pending WHERE firing = ?1 AND " IS_OWED,
+    [UNPUBLISHED] = "SELECT 1 FROM _leat_pending WHERE firing = ?1 AND " IS_UNPUBLISHED,
     [DISCARD] = UPDATE "firing = NULL WHERE firing = ?1 AND kind < ?2 AND NOT debt",
     [COUNTERPART] = "SELECT 1 FROM _leat_pending WHERE op = ?1 AND key = ?2 AND firing IS NULL"
                     " AND (in_new > 0) = ?3 AND (in_old = 1) <> ?3",
@@ -162,7 +162,7 @@ int pending_table_fire(struct pending_table *t, const char *op, const struct pen
 
 struct cause_check {
     struct pending_table *table;
-    bool (*is_debt)(void *arg, struct bytes cause);
+    bool (*is_unprocessed)(void *arg, struct bytes cause);
     void *arg;
     struct err *err;
 };
@@ -171,7 +171,7 @@ static int check_cause(void *arg, struct db_stmt *s)
 {
     struct cause_check *c = arg;
 
-    if (c->is_debt(c->arg, db_column_blob(s, 3)))
+    if (c->is_unprocessed(c->arg, db_column_blob(s, 3)))
         return 0;
     return run(c->table, DROP_CAUSE,
                DB_ARGS(db_text(db_column_text(s, 0)), db_blob(db_column_blob(s, 1)),
@@ -179,12 +179,13 @@ static int check_cause(void *arg, struct db_stmt *s)
                NULL, c->err);
 }
 
-int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
-                        void *arg, struct err *e)
+int pending_table_begin(struct pending_table *t,
+                        bool (*is_unprocessed)(void *arg, struct bytes cause), void *arg,
+                        struct err *e)
 {
     int rc =
         db_each(t->jf->db, "SELECT op, key, name, cause FROM _leat_pending WHERE cause NOT NULL",
-                NULL, check_cause, &(struct cause_check){t, is_debt, arg, e}, e);
+                NULL, check_cause, &(struct cause_check){t, is_unprocessed, arg, e}, e);
 
     return rc != 0 ? rc : exec(t, UPDATE "in_old = 0, in_new = 0, debt = cause NOT NULL", e);
 }
@@ -202,17 +203,17 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
 }
 
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,
-                                int64_t horizon, struct err *e)
+                                int64_t fired_until, struct err *e)
 {
     return run(t, UNREACHED,
-               DB_ARGS(db_str(op), db_str(names), db_int(horizon), db_int(PENDING_DEADLINE)), NULL,
-               e);
+               DB_ARGS(db_str(op), db_str(names), db_int(fired_until), db_int(PENDING_DEADLINE)),
+               NULL, e);
 }
 
 int pending_table_put_reached(struct pending_table *t, const char *op, enum pending_kind kind,
-                              int64_t horizon, struct err *e)
+                              int64_t fired_until, struct err *e)
 {
-    return run(t, REACHED, DB_ARGS(db_str(op), db_int(kind), db_int(horizon)), NULL, e);
+    return run(t, REACHED, DB_ARGS(db_str(op), db_int(kind), db_int(fired_until)), NULL, e);
 }
 
 int pending_table_put_parts(struct pending_table *t, const char *op, const struct pending_item *x,
@@ -235,7 +236,8 @@ int pending_table_inherit(struct pending_table *t, struct err *e)
 {
     static const char sql[] =
         "UPDATE OR FAIL _leat_pending AS child SET debt = 1 WHERE parent NOT NULL AND NOT debt"
-        " AND EXISTS (SELECT 1 FROM _leat_pending WHERE firing = child.parent AND " IS_OWED ")";
+        " AND EXISTS (SELECT 1 FROM _leat_pending WHERE firing = child.parent AND " IS_UNPUBLISHED
+        ")";
     int rc;
 
     do
@@ -244,9 +246,9 @@ int pending_table_inherit(struct pending_table *t, struct err *e)
     return rc;
 }
 
-int pending_table_is_owed(struct pending_table *t, int64_t firing, struct err *e)
+int pending_table_is_unpublished(struct pending_table *t, int64_t firing, struct err *e)
 {
-    return run(t, OWED, DB_ARGS(db_int(firing)), NULL, e);
+    return run(t, UNPUBLISHED, DB_ARGS(db_int(firing)), NULL, e);
 }
 
 int pending_table_discard(struct pending_table *t, int64_t firing, struct err *e)
@@ -272,7 +274,7 @@ static int visit_row(void *arg, struct db_stmt *s)
                             .in_old = (enum pending_presence)db_column_int(s, 5),
                             .in_new = db_column_int(s, 6),
                             .has_fired = db_column_int(s, 7) != 0,
-                            .has_debt = db_column_int(s, 8) != 0,
+                            .has_unprocessed_cause = db_column_int(s, 8) != 0,
                             .has_moved =
                                 db_column_int(s, 3) < PENDING_RECORD && db_column_int(s, 6) == 2};
 
@@ -353,7 +355,7 @@ int pending_table_end(struct pending_table *t, struct err *e)
                 e);
 }
 
-int pending_table_unmute_all(struct pending_table *t, struct err *e)
+int pending_table_clear_suppressed(struct pending_table *t, struct err *e)
 {
     return jf_error(t->jf, numbers_delete_on(t->jf->db, DELETED_ON_MATCH, e), e);
 }
@@ -393,8 +395,8 @@ int pending_is_parked_window(struct db *db, const char *op, const struct pending
 }
 
 int pending_parked_entries(struct db *db,
-                           void (*each)(void *arg, const char *entry, int64_t n_spent), void *arg,
-                           struct err *e)
+                           void (*each)(void *arg, const char *entry, int64_t n_published),
+                           void *arg, struct err *e)
 {
     struct db_stmt *s = NULL;
     int rc = db_query_first(

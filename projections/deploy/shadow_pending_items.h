@@ -3,10 +3,11 @@
 // The table _leat_pending, in which a shadow version matches its pending items with those of the
 // primary version (jobs/deploy/rebuild/pending_handover.h). All functions need an open transaction.
 //
-// Between two matches, an item has a row only if it has fired, or if it may have a *debt*: it was
-// set or cancelled by a record or an item that the primary version has yet to run.
-#ifndef LEAT_PROJECTIONS_SHADOW_PENDING_ITEMS_H
-#define LEAT_PROJECTIONS_SHADOW_PENDING_ITEMS_H
+// Between two matches, an item has a row only if it has fired, or if it may have an
+// *unprocessed cause*, which the column `debt` stores: it was set or cancelled by a record or an
+// item that the primary version has yet to run.
+#ifndef LEAT_PROJECTIONS_DEPLOY_SHADOW_PENDING_ITEMS_H
+#define LEAT_PROJECTIONS_DEPLOY_SHADOW_PENDING_ITEMS_H
 
 #include "runtime/engine/deploy/pending_items.h"
 #include "runtime/engine/store.h"
@@ -15,14 +16,14 @@ struct db;
 struct pending_table;
 
 // ITEM_PAIRED is for the record of a stream join that has found a partner.
-enum pending_presence { ITEM_ABSENT, ITEM_PENDING, ITEM_MUTED, ITEM_PAIRED };
+enum pending_presence { ITEM_ABSENT, ITEM_PENDING, ITEM_SUPPRESSED, ITEM_PAIRED };
 
 struct pending_row {
     struct bytes op;
     struct pending_item item;
     enum pending_presence in_old;
     int64_t in_new; // buffered records may share a name
-    bool has_fired, has_debt;
+    bool has_fired, has_unprocessed_cause;
     bool has_moved; // both versions have this timer or deadline, at different times
 };
 
@@ -48,8 +49,8 @@ int pending_table_has(struct pending_table *t, const char *op, struct err *e) LE
 
 // Notes that a timer was set or cancelled, inside the firing `parent` or 0, by the record `cause`
 // or BYTES_NULL. Its last firing no longer counts, unless this follows from such a record or from
-// another item, which the primary version may still hold. The last firing then keeps its row, under
-// a name of its own.
+// another item, which the primary version may still have pending. The last firing then keeps its
+// row, under a name of its own.
 int pending_table_change(struct pending_table *t, const char *op, const struct pending_item *x,
                          int64_t parent, struct bytes cause, struct err *e) LEAT_CHECKED;
 // Notes a firing under the new number *firing. Buffered records with one name share the number of
@@ -59,32 +60,35 @@ int pending_table_fire(struct pending_table *t, const char *op, const struct pen
 
 // --- a match, in this order ---
 
-// Forgets the last match, and the causes for which `is_debt` returns false.
-int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
-                        void *arg, struct err *e) LEAT_CHECKED;
+// Forgets the last match, and the causes for which `is_unprocessed` returns false.
+int pending_table_begin(struct pending_table *t,
+                        bool (*is_unprocessed)(void *arg, struct bytes cause), void *arg,
+                        struct err *e) LEAT_CHECKED;
 // Notes an item of the old version. Without `adds`, only an existing row is changed.
 int pending_table_put_old(struct pending_table *t, const char *op, const struct pending_item *x,
                           enum pending_presence presence, bool adds, struct err *e) LEAT_CHECKED;
 int pending_table_put_new(struct pending_table *t, const char *op, const struct pending_item *x,
                           struct err *e) LEAT_CHECKED;
-// Notes as pending in the old version what has fired by event time after `horizon`, under a name
-// that matches the GLOB pattern `names`.
+// Notes as pending in the old version what has fired by event time after `fired_until`, under a
+// name that matches the GLOB pattern `names`.
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,
-                                int64_t horizon, struct err *e) LEAT_CHECKED;
-// Notes that the old version has had the firings of this kind up to `horizon`.
+                                int64_t fired_until, struct err *e) LEAT_CHECKED;
+// Notes that the old version has had the firings of this kind up to `fired_until`.
 int pending_table_put_reached(struct pending_table *t, const char *op, enum pending_kind kind,
-                              int64_t horizon, struct err *e) LEAT_CHECKED;
+                              int64_t fired_until, struct err *e) LEAT_CHECKED;
 // Notes as pending in the old version the sessions that have fired and start within its session.
 int pending_table_put_parts(struct pending_table *t, const char *op, const struct pending_item *x,
                             struct err *e) LEAT_CHECKED;
 // Notes a key's state, first for the old version and then for the new one.
 int pending_table_put_state(struct pending_table *t, const char *op, struct bytes key,
                             struct state_digest state, bool is_old, struct err *e) LEAT_CHECKED;
-// Passes debts on from the firings that are owed to the items that they have set or caused.
+// Gives an unprocessed cause to the items that unpublished firings have set or caused.
 int pending_table_inherit(struct pending_table *t, struct err *e) LEAT_CHECKED;
-// Returns 1 if the outputs of the firing are owed, and otherwise 0.
-int pending_table_is_owed(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
-// Makes a timer's firing no longer count. Returns 1, or 0 for other items or one with a debt.
+// Returns 1 if the outputs of the firing are unpublished, and otherwise 0.
+int pending_table_is_unpublished(struct pending_table *t, int64_t firing,
+                                 struct err *e) LEAT_CHECKED;
+// Makes a timer's firing no longer count. Returns 1, or 0 for other items or one with an
+// unprocessed cause.
 int pending_table_discard(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
 // Calls `each` for all rows. A result other than 0 ends the loop, and is passed on.
 int pending_table_each(struct pending_table *t, int (*each)(void *arg, const struct pending_row *r),
@@ -108,8 +112,8 @@ int pending_table_may_have_closed(struct pending_table *t, const struct pending_
 // Deletes the rows that no later match needs.
 int pending_table_end(struct pending_table *t, struct err *e) LEAT_CHECKED;
 
-// Deletes the marks and horizons of all muted items.
-int pending_table_unmute_all(struct pending_table *t, struct err *e) LEAT_CHECKED;
+// Deletes the marks and firing bounds of all suppressed items.
+int pending_table_clear_suppressed(struct pending_table *t, struct err *e) LEAT_CHECKED;
 // Lists the operator's timers that have fired and are parked in the database `db`.
 int pending_parked_timers(struct db *db, const char *op,
                           int (*each)(void *arg, const struct pending_item *x), void *arg,
@@ -117,10 +121,10 @@ int pending_parked_timers(struct db *db, const char *op,
 // Returns 1 if the result of the operator's window is a parked record in `db`, and otherwise 0.
 int pending_is_parked_window(struct db *db, const char *op, const struct pending_item *x,
                              struct err *e) LEAT_CHECKED;
-// Calls `each` for all entries at which `db` has parked records. `n_spent` of those are *spent*: an
-// earlier version has published their outputs.
+// Calls `each` for all entries at which `db` has parked records. An earlier version has already
+// published the outputs of `n_published` of those.
 int pending_parked_entries(struct db *db,
-                           void (*each)(void *arg, const char *entry, int64_t n_spent), void *arg,
-                           struct err *e) LEAT_CHECKED;
+                           void (*each)(void *arg, const char *entry, int64_t n_published),
+                           void *arg, struct err *e) LEAT_CHECKED;
 
 #endif

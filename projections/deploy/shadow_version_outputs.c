@@ -100,7 +100,7 @@ int shadow_outputs_defer(struct store *store, const struct outbox_row *r, int64_
     struct jobfile *jf = jobfile_of(store);
     struct buf cause = BUF_EMPTY;
     struct db_stmt *s;
-    int rc = jf_own(jf, JF_OWED_ADD, &s, e);
+    int rc = jf_own(jf, JF_UNPUBLISHED_ADD, &s, e);
 
     if (rc < 0)
         return rc;
@@ -123,7 +123,7 @@ int shadow_outputs_supersede(struct store *store, const struct outbox_row *r, st
 {
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
-    int rc = jf_own(jf, JF_OWED_OUTDATE, &s, e);
+    int rc = jf_own(jf, JF_UNPUBLISHED_OUTDATE, &s, e);
 
     if (rc < 0)
         return rc;
@@ -135,7 +135,7 @@ int shadow_outputs_supersede(struct store *store, const struct outbox_row *r, st
 static int remove_pending(struct jobfile *jf, int64_t id, struct err *e)
 {
     struct db_stmt *s;
-    int rc = jf_own(jf, JF_OWED_REMOVE, &s, e);
+    int rc = jf_own(jf, JF_UNPUBLISHED_REMOVE, &s, e);
 
     if (rc < 0)
         return rc;
@@ -163,7 +163,7 @@ int shadow_outputs_each_pending(struct store *store,
 
         r.id = take_firing(&r.cause);
         rc = each(arg, &r);
-        if (rc == OWED_DELETE)
+        if (rc == UNPUBLISHED_DELETE)
             rc = remove_pending(jf, db_column_int(s, 0), e);
     }
     db_stmt_free(s);

@@ -3,11 +3,11 @@
 // Stores the output records of a job version in shadow mode, which does not publish them:
 //
 //   _leat_unmatched   records that only the shadow version, or only the primary, has produced
-//   _leat_owed        pending outputs, whose record or timer the primary version has yet to run
+//   _leat_owed        unpublished outputs, whose record or timer the primary version has yet to run
 //
-// On becoming primary, a shadow version publishes its pending outputs and empties both tables.
-#ifndef LEAT_PROJECTIONS_SHADOW_VERSION_OUTPUTS_H
-#define LEAT_PROJECTIONS_SHADOW_VERSION_OUTPUTS_H
+// On becoming primary, a shadow version publishes those outputs and empties both tables.
+#ifndef LEAT_PROJECTIONS_DEPLOY_SHADOW_VERSION_OUTPUTS_H
+#define LEAT_PROJECTIONS_DEPLOY_SHADOW_VERSION_OUTPUTS_H
 
 #include "runtime/engine/store.h"
 
@@ -46,11 +46,11 @@ int shadow_outputs_defer(struct store *s, const struct outbox_row *r, int64_t fi
 int shadow_outputs_supersede(struct store *s, const struct outbox_row *r,
                              struct err *e) LEAT_CHECKED;
 // Calls `each` for the outputs stored by shadow_outputs_defer, with the firing as their `id`. It
-// may return OWED_DELETE, or OWED_STOP, which is passed on.
+// may return UNPUBLISHED_DELETE, or UNPUBLISHED_STOP, which is passed on.
 int shadow_outputs_each_pending(struct store *s, int (*each)(void *arg, const struct outbox_row *r),
                                 void *arg, struct err *e) LEAT_CHECKED;
 // Ends shadow mode: passes the deferred outputs to `each`, then deletes all shadow data,
-// unless `each` has returned OWED_STOP.
+// unless `each` has returned UNPUBLISHED_STOP.
 int shadow_outputs_end(struct store *s, int (*each)(void *arg, const struct outbox_row *r),
                        void *arg, struct err *e);
 

@@ -3,8 +3,8 @@
 // A plan summary ("sketch"), one side of a plan comparison: either the plan stored in a job
 // database, or the job's current plan. Both are read from the plan's JSON, so that neither side has
 // more information than the other. The CREATE TABLE statements are added to that.
-#ifndef LEAT_PROJECTIONS_UPGRADE_SKETCH_H
-#define LEAT_PROJECTIONS_UPGRADE_SKETCH_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_SKETCH_H
+#define LEAT_PROJECTIONS_DEPLOY_SKETCH_H
 
 #include "runtime/base/arena.h"
 #include "runtime/record/value.h"

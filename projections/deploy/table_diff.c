@@ -215,12 +215,12 @@ static const char *alive_sql(struct table_diff *d, const struct jobtable *owner,
 {
     const struct jobtable *t = c->table;
     const struct column *at = t != owner ? &t->columns[t->n_columns - 1] : t->ttl_column;
-    int64_t after = t != owner ? owner->history_ms : t->ttl_ms, horizon;
+    int64_t after = t != owner ? owner->history_ms : t->ttl_ms, expired_until;
 
     for (int i = 0; i < c->n_columns; i++)
-        if (c->columns[i] == at && !__builtin_sub_overflow(d->watermark, after, &horizon))
+        if (c->columns[i] == at && !__builtin_sub_overflow(d->watermark, after, &expired_until))
             return arena_printf(&d->arena, "coalesce(a.%s > %lld, 1)",
-                                db_quoted(at->name, &d->arena), (long long)horizon);
+                                db_quoted(at->name, &d->arena), (long long)expired_until);
     return "1";
 }
 

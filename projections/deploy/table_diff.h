@@ -2,8 +2,8 @@
 //
 // Compares the tables of two versions of a job by primary key, and decides whether the changes
 // between the versions explain a difference. Both databases must be at the same input offsets.
-#ifndef LEAT_PROJECTIONS_UPGRADE_TABLE_DIFF_H
-#define LEAT_PROJECTIONS_UPGRADE_TABLE_DIFF_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_TABLE_DIFF_H
+#define LEAT_PROJECTIONS_DEPLOY_TABLE_DIFF_H
 
 #include "projections/deploy/version_lineage.h"
 #include "runtime/base/buf.h"

@@ -11,8 +11,8 @@
 // An operator or table counts as changed if it is new, has a different fingerprint or layout, or
 // depends, in either version, on one that has changed or been removed. A stateless operator
 // that computes the same records as one of the other version is not new.
-#ifndef LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
-#define LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_VERSION_LINEAGE_H
+#define LEAT_PROJECTIONS_DEPLOY_VERSION_LINEAGE_H
 
 #include "projections/tables/ddl.h"
 #include "projections/deploy/sketch.h"
@@ -35,7 +35,7 @@ struct lineage {
     bool *changed;
     const bool *edited; // for each operator: it has been changed in place; may be NULL
     bool *needed;       // for each operator or table: recomputing the changed ones requires it
-    bool is_lenient;    // the losses that hold a switch only under RULE_CHANGE_CHECKS do not count
+    bool is_lenient;    // the losses that are objections only under RULE_CHANGE_CHECKS do not count
 };
 
 // Computes the graph and what has changed. The caller sets `plan`, `ddl`, `was`, `is`, `edited` and

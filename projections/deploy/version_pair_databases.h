@@ -3,8 +3,8 @@
 // The databases of two versions of a job, attached to one connection: the new one as `main` and the
 // old one as `old`. Errors are sticky: after the first, calls do nothing, and pair_close returns
 // it.
-#ifndef LEAT_PROJECTIONS_UPGRADE_VERSION_PAIR_DATABASES_H
-#define LEAT_PROJECTIONS_UPGRADE_VERSION_PAIR_DATABASES_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_VERSION_PAIR_DATABASES_H
+#define LEAT_PROJECTIONS_DEPLOY_VERSION_PAIR_DATABASES_H
 
 #include "runtime/engine/deploy/primary_version_position.h"
 #include "runtime/base/arena.h"
@@ -14,7 +14,7 @@
 #define PAIR_MIGRATED "carried"
 struct pair {
     struct db *db;
-    struct arena *arena; // holds the strings that pair_text and pair_columns return
+    struct arena *arena; // owns the strings that pair_text and pair_columns return
     struct err err;
 };
 

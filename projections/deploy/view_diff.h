@@ -3,8 +3,8 @@
 // A snapshot differential: compares the rows that a materialized view had before its definition
 // changed with those that it has afterwards, in constant memory. Both functions do nothing unless
 // the plan reads the view's changes. `table` is the view's index in plan.tables.
-#ifndef LEAT_PROJECTIONS_UPGRADE_VIEW_DIFF_H
-#define LEAT_PROJECTIONS_UPGRADE_VIEW_DIFF_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_VIEW_DIFF_H
+#define LEAT_PROJECTIONS_DEPLOY_VIEW_DIFF_H
 
 #include "projections/jobfile_internal.h"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reachability in a plan's graph: finds the topics that get the changelog of a materialized view.
-#ifndef LEAT_PROJECTIONS_UPGRADE_VIEW_OUTPUTS_H
-#define LEAT_PROJECTIONS_UPGRADE_VIEW_OUTPUTS_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_VIEW_OUTPUTS_H
+#define LEAT_PROJECTIONS_DEPLOY_VIEW_OUTPUTS_H
 
 #include "projections/deploy/sketch.h"
 

@@ -6,8 +6,8 @@
 //
 // _leat_parts has a row of kind 'view' for each view, with a hash of its definition, and one of
 // kind 'stage' for each of its stage tables.
-#ifndef LEAT_PROJECTIONS_UPGRADE_VIEW_UPGRADE_H
-#define LEAT_PROJECTIONS_UPGRADE_VIEW_UPGRADE_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_VIEW_UPGRADE_H
+#define LEAT_PROJECTIONS_DEPLOY_VIEW_UPGRADE_H
 
 #include "projections/jobfile_internal.h"
 

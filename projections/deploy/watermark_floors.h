@@ -6,8 +6,8 @@
 // new plan they may come out lower, as when an operator gains a source, and closed windows would
 // open again. So the upgrade computes them once more under the old plan, and stores the results as
 // lower bounds, which the engine applies (runtime/engine/run/run_watermark_checkpoint.c).
-#ifndef LEAT_PROJECTIONS_UPGRADE_WATERMARK_FLOORS_H
-#define LEAT_PROJECTIONS_UPGRADE_WATERMARK_FLOORS_H
+#ifndef LEAT_PROJECTIONS_DEPLOY_WATERMARK_FLOORS_H
+#define LEAT_PROJECTIONS_DEPLOY_WATERMARK_FLOORS_H
 
 #include "projections/deploy/sketch.h"
 #include "runtime/db/db.h"

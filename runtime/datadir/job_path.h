@@ -8,7 +8,7 @@
 //
 //     answers 2              queries go to version 2
 //     runs 2                 it reads, publishes and parks; no other version may publish
-//     builds 3               version 3 follows it, muted
+//     builds 3               version 3 follows it in shadow mode
 //     draft 3                that file has never run, and is deleted if the build is given up
 //     held 3                 it does not take over before a person says so
 //     declined 4             version 4 was rolled back, and does not start when the job names it

@@ -177,7 +177,7 @@ void job_close(struct job *j)
     heap_free(j);
 }
 
-static int find_debts(struct job *j, struct err *e)
+static int detect_promotion(struct job *j, struct err *e)
 {
     int64_t value;
     int rc = j->store->ops->number_get(j->store, NUMBER(SHADOW), &value, e);
@@ -210,10 +210,10 @@ int job_get_ready(struct job *j, struct err *e)
         rc = restore_decision_load(j, e);
     if (rc == 0)
         rc = schemas_register(j->run.schemas, e);
-    if (rc == 0 && !j->mode.muted)
+    if (rc == 0 && !j->mode.suppresses_outputs)
         rc = job_outputs_open(j, &about, e);
-    if (rc == 0 && !j->mode.muted)
-        rc = find_debts(j, e);
+    if (rc == 0 && !j->mode.suppresses_outputs)
+        rc = detect_promotion(j, e);
     if (rc == 0)
         rc = kept_records_load(j, e);
     if (rc == 0)
@@ -473,7 +473,7 @@ void job_publish_held(struct job *j, int64_t ms)
 {
     const struct relay *r = &j->relay;
 
-    if (r->n_holds == 0 || r->unclaimed || j->mode.muted ||
+    if (r->n_holds == 0 || r->unclaimed || j->mode.suppresses_outputs ||
         (j->state == JOB_STOPPED && j->why.code != LEAT_ESTOPPED))
         return;
     (void)!commit_gate_wait(r->gate, r->holds[r->n_holds - 1].ticket, ms, NULL);
@@ -533,7 +533,8 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (j->state == JOB_STOPPED) {
         if (rest_in_force(j) != 0)
             rest_stopped(j);
-        else if (j->why.code == LEAT_ESTOPPED && j->relay.n_holds > 0 && !j->mode.muted)
+        else if (j->why.code == LEAT_ESTOPPED && j->relay.n_holds > 0 &&
+                 !j->mode.suppresses_outputs)
             relay_rest(j); // its last outputs were not confirmed when it stopped
         inputs_report_confirmed(&j->in);
         *e = j->why;
@@ -544,7 +545,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     progress_tracker_begin_turn(j);
     rc = turn_step(j, &stepped, &wait, e);
     position_recorder_amend(j, 0);
-    if (rc == LEAT_ESTOPPED && !j->mode.muted)
+    if (rc == LEAT_ESTOPPED && !j->mode.suppresses_outputs)
         relay_rest(j);
     inputs_report_confirmed(&j->in);
     t->worked = stepped || step_repeats(j->outcome);
@@ -555,7 +556,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     j->has_new_commit = false;
     if (rc == 0 && j->nothing_left && !stepped)
         rc = lost_database_finish(j, e);
-    if (rc == 0 && !j->mode.muted)
+    if (rc == 0 && !j->mode.suppresses_outputs)
         rc = turn_relay(j, stepped, &t->worked, e);
     if (rc == LEAT_ESTOPPED && restore_decision_answer(j, e)) {
         t->wait_ms = 0;

@@ -19,7 +19,7 @@
 // what is committed, then again, later, or never. A step that has no error, but cannot commit as it
 // is, goes through repeat(). step.h has the stages and the outcomes.
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/deploy/owed_outputs.h"
+#include "runtime/engine/deploy/unpublished_outputs.h"
 #include "runtime/engine/deploy/pending_log.h"
 
 #include "runtime/base/failpoint.h"
@@ -59,8 +59,8 @@ int job_abort(struct job *j, struct err *e)
         j->ticks[i].known = false;
     j->kept.needs_review = !j->mode.dictates_steps && (job_may_keep_records(j) || j->just_promoted);
     rc = parking_load(&j->parking, e); // parked records may hold watermarks
-    if (rc == 0 && !j->mode.muted)
-        rc = pending_log_load_muted(&j->run, e);
+    if (rc == 0 && !j->mode.suppresses_outputs)
+        rc = pending_log_load_suppressed(&j->run, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_load(j, e);
     if (rc == 0)
@@ -361,7 +361,7 @@ static int work(struct job *j, struct err *e)
         job_set_careful(j);
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    rc = first && j->just_promoted ? owed_outputs_release_rest(j, e) : 0;
+    rc = first && j->just_promoted ? unpublished_outputs_release_rest(j, e) : 0;
     if (rc == 0 && first)
         rc = corrections_publish(&j->run, e);
     // A replay can repeat an action on a derived record only if an earlier commit has parked that.
@@ -736,7 +736,7 @@ int job_step(struct job *j, int64_t *wait, struct err *e)
     case STEP_YES:
         break;
     }
-    if (j->just_promoted && (rc = owed_outputs_release_part(j, e)) != 0)
+    if (j->just_promoted && (rc = unpublished_outputs_release_part(j, e)) != 0)
         return *wait = 0, rc < 0 ? fail(j, rc, e) : 0;
     j->timing.started = clock_mono_ns(j->config.clock);
     j->step_records = 0;

@@ -67,7 +67,7 @@ struct store_commit {
 
 // One output record.
 struct outbox_row {
-    int64_t id; // of a record that is owed (primary_version_position.h)
+    int64_t id; // of an unpublished output of shadow mode: its firing, or 0
     struct bytes topic;
     struct uuid topic_id;
     int32_t partition;
@@ -266,11 +266,10 @@ struct store_ops {
     int64_t (*outbox_waiting)(struct store *s); // records not marked yet
     // The marks of all output partitions, between steps. The caller frees the array.
     struct publisher_mark *(*outbox_marks)(struct store *s, size_t *n);
-    // Gives `each` the outputs that the file owes from its time as a follower, and forgets that
-    // time. Inside a step, and only if the file has the number FOLLOWING
-    // (primary_version_position.h).
-    int (*unmute)(struct store *s, int (*each)(void *arg, const struct outbox_row *r), void *arg,
-                  struct err *e);
+    // Gives `each` the outputs that the version has left unpublished in shadow mode, and ends that
+    // mode. Inside a step, and only if the file has NUMBER_SHADOW (deploy/unpublished_outputs.h).
+    int (*end_shadow_mode)(struct store *s, int (*each)(void *arg, const struct outbox_row *r),
+                           void *arg, struct err *e);
 
     // Parked records. Inside a step. add fills id, unless it is set. What was skipped is no longer
     // one of them: nothing but its row is left.

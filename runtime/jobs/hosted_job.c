@@ -98,7 +98,7 @@ static bool hosted_job_is_sound(const struct hosted_job *j)
     if (j->state == HOSTED_RUNNING &&
         (j->plan == NULL || j->db == NULL || j->instance == NULL || j->instance->store == NULL))
         return false;
-    return j->standin == NULL || j->standin->version != j->http.version;
+    return j->fallback == NULL || j->fallback->version != j->http.version;
 }
 
 void hosted_job_step(struct hosted_job *j, enum hosted_event event, const char *why)
@@ -143,8 +143,8 @@ static void destroy(struct http_job *h)
         flight_file_unmap(j->instance->flight);
         heap_free(j->instance);
     }
-    if (j->standin != NULL)
-        http_job_release(&j->standin->http);
+    if (j->fallback != NULL)
+        http_job_release(&j->fallback->http);
     reader_pool_deinit(&j->readers);
     hosted_job_unload(j);
     commit_gate_release(j->http.gate);
@@ -299,9 +299,9 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
 
     if (start == VERSION_REFUSED)
         rc = LEAT_EUNSUPPORTED;
-    if (start == VERSION_BESIDE && j->understudy == NULL)
+    if (start == VERSION_BESIDE && j->shadow == NULL)
         rc = err_set(e, LEAT_EBUSY, "version %d has run meanwhile: reload the job", v.runs);
-    if (rc == 0 && j->understudy == NULL)
+    if (rc == 0 && j->shadow == NULL)
         rc = job_versions_check_sinks(host->data_dir, j->plan, &v, e);
     if (rc == 0)
         rc = job_subjects_check_topics(j->plan, host->home, e);
@@ -319,7 +319,7 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     rc = v.there ? jobfile_may_open(j->plan, &options, e) : 0; // a draft is made again
     if (rc == 0 && v.there && !options.from_now)
         rc = unfilled_columns_refuse(j->plan, &options, e);
-    if (rc == 0 && v.there && !options.from_now && j->understudy == NULL)
+    if (rc == 0 && v.there && !options.from_now && j->shadow == NULL)
         rc = stale_outputs_check_file(j->plan, &options, e);
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
@@ -342,7 +342,7 @@ static int answering_version(const struct hosted_job *j, const struct job_versio
 // A job starts on a full disk too, if the roles are right already.
 static int write_roles(const struct hosted_job *j, const char *data_dir, struct err *e)
 {
-    int own = j->plan->version, answers = j->standin != NULL ? j->standin->version : own;
+    int own = j->plan->version, answers = j->fallback != NULL ? j->fallback->version : own;
     struct job_roles roles;
 
     job_roles_read(data_dir, plan_instance(j->plan), &roles);
@@ -356,20 +356,20 @@ static int write_roles(const struct hosted_job *j, const char *data_dir, struct 
 }
 
 // An older version whose file cannot be read answers nobody: then this one does, as far as it is.
-static void find_standin(struct hosted_job *j, int version, const char *data_dir)
+static void find_fallback(struct hosted_job *j, int version, const char *data_dir)
 {
     struct err e;
 
     if (version != j->plan->version &&
-        fallback_reader_new(&j->standin, version,
+        fallback_reader_new(&j->fallback, version,
                             job_version_path(data_dir, plan_instance(j->plan), version), &e) != 0)
         warn_job(CODE("operation-failed"), plan_instance(j->plan),
                  "version %d no longer serves queries: %s", version, e.text);
-    if (j->standin != NULL && j->standin->topology == NULL)
-        fallback_reader_set_topology(j->standin, j->plan);
+    if (j->fallback != NULL && j->fallback->topology == NULL)
+        fallback_reader_set_topology(j->fallback, j->plan);
 }
 
-void hosted_job_stand_in(struct hosted_job *j, const char *data_dir, int runs)
+void hosted_job_serve_queries_only(struct hosted_job *j, const char *data_dir, int runs)
 {
     struct job_versions v = {.other = runs};
     int version = answering_version(j, &v, data_dir);
@@ -378,7 +378,7 @@ void hosted_job_stand_in(struct hosted_job *j, const char *data_dir, int runs)
     j->readers.db = j->db;
     take_gate(j);
     hosted_job_step(j, HOSTED_ON_SUPERSEDED, NULL);
-    find_standin(j, version, data_dir);
+    find_fallback(j, version, data_dir);
 }
 
 // A job runs without it, too; it only cannot tell then what has ended its process.
@@ -425,21 +425,21 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     c.step_bytes = job_shards_budget(j->plan, JOB_STEP_BYTES);
     c.scouting = job_scouting_or(
         host->second_core && job_shards_leave_a_core(j->plan) ? SCOUT_IF_FREE : SCOUT_NEVER);
-    if ((host->second_core || fail_switch("force_pipeline")) && j->understudy == NULL)
+    if ((host->second_core || fail_switch("force_pipeline")) && j->shadow == NULL)
         c.pipelining = PIPELINING_THREAD;
-    if (j->standin != NULL && j->understudy == NULL)
-        c.deadline_history = deadline_journal_of_file(j->standin->db);
-    if (j->understudy == NULL)
+    if (j->fallback != NULL && j->shadow == NULL)
+        c.deadline_history = deadline_journal_of_file(j->fallback->db);
+    if (j->shadow == NULL)
         j->http.progress = c.progress = job_progress_new(worker_wake, &in->worker);
     c.flight = map_flight(j, in);
     j->instance = in;
     // On an external cluster, a replicated job without state is stopped by the progress topic.
-    if (j->understudy == NULL && (j->http.gate == NULL || c.publisher->ops->claim == NULL))
+    if (j->shadow == NULL && (j->http.gate == NULL || c.publisher->ops->claim == NULL))
         c.positions = in->positions = position_file_new(host->data_dir, j->plan);
     if (c.positions != NULL && !v->used && (v->other == 0 || job_versions_may_recover(j->plan, v)))
         rc = position_file_adopt(c.positions, j->plan, store, j->http.gate != NULL, e);
-    if (j->understudy != NULL)
-        rc = shadow_host_open(j->understudy, &c, in->io->source, e);
+    if (j->shadow != NULL)
+        rc = shadow_host_open(j->shadow, &c, in->io->source, e);
     if (rc == 0)
         rc = worker_start(&in->worker, &c, in->io, e);
     return rc;
@@ -479,10 +479,10 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         return rc;
     startup_add_job(j, j->plan);
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
-        (j->understudy != NULL && !v.there && !j->plan->rebuild.carry)) {
+        (j->shadow != NULL && !v.there && !j->plan->rebuild.carry)) {
         job_versions_log_start(j->plan, &v, host->data_dir);
         startup_warn_of_compaction(j->plan, host->home);
-        if (j->understudy == NULL)
+        if (j->shadow == NULL)
             job_versions_warn_of_unpublished(j->plan, v.runs, host->data_dir);
     }
     options = options_of(j, host);
@@ -491,15 +491,15 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     options.vanished_fields = j->vanished.to_store;
     char *running = job_version_path(host->data_dir, plan_instance(j->plan), v.runs);
     options.previous = v.there || v.runs == 0 ? NULL : running;
-    rc = j->understudy != NULL ? jobfile_open(&store, j->plan, &options, e)
+    rc = j->shadow != NULL ? jobfile_open(&store, j->plan, &options, e)
                                : open_to_serve(j, host, &options, &v, &store, e);
     heap_free(running);
     if (rc == 0)
         rc = restored_offsets_inherit(host->data_dir, j->plan, v.runs, store, e);
-    if (rc == 0 && j->understudy == NULL)
+    if (rc == 0 && j->shadow == NULL)
         rc = purge_find_stored(j, store, e);
-    if (rc == 0 && j->understudy == NULL) {
-        find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
+    if (rc == 0 && j->shadow == NULL) {
+        find_fallback(j, answering_version(j, &v, host->data_dir), host->data_dir);
         stored_edition_note(host->data_dir, j->plan);
         rc = write_roles(j, host->data_dir, e);
     }
@@ -517,7 +517,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
 
 struct http_job *hosted_job_face(struct hosted_job *j)
 {
-    return j->standin != NULL ? &j->standin->http : &j->http;
+    return j->fallback != NULL ? &j->fallback->http : &j->http;
 }
 
 bool hosted_job_caught_up(struct hosted_job *j)
@@ -534,7 +534,7 @@ bool hosted_job_caught_up(struct hosted_job *j)
     r = reader_pool_borrow(&j->readers, NULL);
     if (r == NULL)
         return false;
-    reached = fallback_reader_reached(j->standin, j->plan, r);
+    reached = fallback_reader_reached(j->fallback, j->plan, r);
     reader_pool_release(&j->readers, r);
     return reached;
 }
@@ -543,14 +543,14 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
     struct err lack = {0};
 
-    if (input_gaps_of_build(data_dir, j->plan, j->standin->version, false, NULL, &lack) != 0)
+    if (input_gaps_of_build(data_dir, j->plan, j->fallback->version, false, NULL, &lack) != 0)
         warn_job(CODE("input-incomplete"), plan_instance(j->plan), "version %d: %s",
                  j->plan->version, lack.text);
     trace_job(TRACE_INFO, plan_instance(j->plan),
               "version %d has caught up and serves queries instead of version %d", j->plan->version,
-              j->standin->version);
-    http_job_release(&j->standin->http);
-    j->standin = NULL;
+              j->fallback->version);
+    http_job_release(&j->fallback->http);
+    j->fallback = NULL;
     (void)write_roles(j, data_dir, &(struct err){0});
     DEBUG_ASSERT(hosted_job_is_sound(j));
 }
@@ -579,8 +579,8 @@ void hosted_job_end(struct hosted_job *j)
     hosted_job_step(j, HOSTED_ON_ENDED, NULL);
     if (is_open)
         worker_end(&in->worker);
-    shadow_host_free(j->understudy);
-    j->understudy = NULL;
+    shadow_host_free(j->shadow);
+    j->shadow = NULL;
     if (is_open) {
         sources_free(in->sources, in->io->source);
         in->io->ops->detach(in->io);
@@ -757,8 +757,8 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     json_put_int(out, "version", j->plan != NULL ? j->plan->version : 0);
     if (j->plan != NULL && !j->placeholder)
         json_put_int(out, "edition", j->plan->edition);
-    if (j->standin != NULL)
-        json_put_int(out, "answers", j->standin->version);
+    if (j->fallback != NULL)
+        json_put_int(out, "answers", j->fallback->version);
     if (j->rebuild != NULL)
         rebuild_write(j->rebuild, REBUILD_UNFINISHED, out);
     json_put_text(out, "file", j->file);

@@ -59,13 +59,12 @@ struct hosted_job {
     struct http_job http;    // its count of holds is the count for the whole job
     struct reader_pool readers;
     int64_t next_try_ms;     // when a job that is far behind takes the next dry run; for its thread
-    struct fallback_reader *standin; // answers until this version has caught up; NULL: nobody does
+    struct fallback_reader *fallback; // answers until this version has caught up; NULL: nobody does
     struct rebuild *rebuild; // the last version that was built beside this job, or NULL
     atomic_bool purging;     // a purge has begun, so the job must keep its version
     _Atomic int64_t paused_lag; // its lag while it only serves queries; -1: unknown
     bool rests;              // it starts as after job_rest
-    struct shadow_host
-        *understudy; // NULL unless this job is such a version; hosted_job_end frees it
+    struct shadow_host *shadow; // NULL unless it runs in shadow mode; hosted_job_end frees it
 };
 
 // What a hosted job runs against; shared by all jobs of the server.
@@ -100,7 +99,7 @@ void hosted_job_unload(struct hosted_job *j);
 int hosted_job_recall(struct hosted_job *j, const struct hosted_job *like, const char *data_dir,
                       int version, const struct script_options *o, struct err *e) LEAT_CHECKED;
 // Lets the version that answers do so for `j`, which is loaded and will not be started.
-void hosted_job_stand_in(struct hosted_job *j, const char *data_dir, int runs);
+void hosted_job_serve_queries_only(struct hosted_job *j, const char *data_dir, int runs);
 int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
 // Gives `j`, which has no plan, the plan of the ended job `old`. The last of them frees it.

@@ -8,7 +8,7 @@
 struct source *hosted_sources_new(const struct hosted_job *j, const struct job_host *host,
                                   struct job_instance *in, int runs)
 {
-    bool is_build = j->understudy != NULL;
+    bool is_build = j->shadow != NULL;
     struct sources_host h = {.clock = clock_system(),
                              .job_file = j->db,
                              .oldest_reader = oldest_reader_offset,

@@ -687,7 +687,7 @@ void server_tick(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         hosted_job_note_stop(s->jobs[i]);
     for (size_t i = 0; i < s->n_jobs; i++)
-        if (s->jobs[i]->standin != NULL && hosted_job_caught_up(s->jobs[i]))
+        if (s->jobs[i]->fallback != NULL && hosted_job_caught_up(s->jobs[i]))
             change_answers(s, s->jobs[i]);
     shard_votes_tick(s);
     for (size_t i = 0; i < s->n_jobs; i++)

@@ -159,7 +159,7 @@ const char *server_registry_address(struct server *s);
 
 // Gives the list of jobs, and keeps all jobs from being started, ended or replaced until
 // server_jobs_unlock. Other threads than the main one need this lock for hosted_job_read and
-// hosted_job_status, and for the fields why, note, standin, ports and worker.job. Hold it briefly.
+// hosted_job_status, and for the fields why, note, fallback, ports and worker.job. Hold it briefly.
 size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs);
 void server_jobs_unlock(struct server *s);
 // Holds the job with that hosted_job_name until hosted_job_release; NULL if there is none. Its

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // t:deploy, and t:rollback for a job with automatic versions. The server's decision
-// (jobs/deploy/deployment.h) gives the code its stamp. That code is then applied as by t:upgrade or
+// (jobs/deploy/deploy.h) gives the code its stamp. That code is then applied as by t:upgrade or
 // by t:switch, which is also all that a variation of the test repeats.
 //
 //   option   without a question       with one

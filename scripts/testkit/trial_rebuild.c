@@ -73,7 +73,8 @@ static int add_meetings(struct trial_shadow *s, struct store *running, struct er
         if (rc == 0)
             rc = running->ops->number_get(running, NUMBER(MEETING, n->id), w, e);
         if (rc == 1)
-            (void)hashmap_put(&s->hooks.primary.meetings, primary_meeting(n, &name), w);
+            (void)hashmap_put(&s->hooks.primary.operator_watermarks,
+                              primary_operator_name(n, &name), w);
     }
     buf_deinit(&name);
     return rc < 0 ? rc : 0;
@@ -155,7 +156,7 @@ static int build(struct trial_shadow *s, struct err *e)
     int rc = running->ops->offsets(running, add_offset, s, e);
 
     s->hooks.primary.now = driver_now(t->driver);
-    hashmap_init(&s->hooks.primary.meetings, 0);
+    hashmap_init(&s->hooks.primary.operator_watermarks, 0);
     if (rc == 0)
         rc = add_meetings(s, running, e);
     if (rc == 0)
@@ -258,7 +259,7 @@ static const char *compare(struct trial_shadow *s, struct driver *with, struct e
 static void close_shadow(struct trial_shadow *s)
 {
     driver_close(s->driver);
-    hashmap_deinit(&s->hooks.primary.meetings);
+    hashmap_deinit(&s->hooks.primary.operator_watermarks);
 }
 
 // Builds `s` as after a purge of the erasures that `original` has. Returns the failure, or NULL.

@@ -345,7 +345,7 @@ bool run_is_careful(const struct run *r)
     return r->careful;
 }
 
-// This run lists no outputs, and neither watches nor mutes pending items.
+// This run lists no outputs, and neither watches nor suppresses pending items.
 
 bool run_lists(const struct run *r)
 {
@@ -421,7 +421,7 @@ int pending_count_late(struct operator *o, const struct pending_item *x, struct 
     return 0;
 }
 
-bool pending_unmute(struct operator *o, struct pending_scope *outer)
+bool pending_allow_rows(struct operator *o, struct pending_scope *outer)
 {
     (void)o, (void)outer;
     return false;

@@ -403,7 +403,7 @@ static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_
     hosted_job_read(j, &running);
     struct hosted_job *current = jobs[server_slot(api_server(c), j->file, j->shard)];
     struct hosted_job *built =
-        n > 0 && !running.awaits_resume ? rebuild_hold_resumable(current->rebuild) : NULL;
+        n > 0 && !running.awaits_resume ? rebuild_retain_resumable(current->rebuild) : NULL;
     server_jobs_unlock(api_server(c));
     return built;
 }

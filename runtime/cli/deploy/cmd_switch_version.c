@@ -93,12 +93,12 @@ static void print_pending(struct api_client *r, struct value pending)
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         struct value of = json_get(&pending, kinds[i][0], &r->arena);
         long long go_on = number(r, of, "continue"), published = number(r, of, "published");
-        long long muted = number(r, of, "not_repeated"), lost = number(r, of, "lost");
+        long long suppressed = number(r, of, "not_repeated"), lost = number(r, of, "lost");
 
-        if (go_on + published + muted + lost > 0)
+        if (go_on + published + suppressed + lost > 0)
             printf("  %s that continue: %lld; published at the switchover: %lld; not repeated: "
                    "%lld; lost: %lld\n",
-                   kinds[i][1], go_on, published, muted, lost);
+                   kinds[i][1], go_on, published, suppressed, lost);
         if (number(r, of, "uncertain") > 0)
             printf("  %s whose records may be lost or repeated: %lld\n", kinds[i][1],
                    number(r, of, "uncertain"));

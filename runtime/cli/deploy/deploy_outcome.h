@@ -2,8 +2,8 @@
 //
 // Follows the deployment of a job with automatic versions to its outcome, for `leat deploy`,
 // `reload`, `switch` and `rollback`. It only polls, so ending the command changes nothing.
-#ifndef LEAT_CLI_SERVER_DEPLOY_OUTCOME_H
-#define LEAT_CLI_SERVER_DEPLOY_OUTCOME_H
+#ifndef LEAT_CLI_DEPLOY_DEPLOY_OUTCOME_H
+#define LEAT_CLI_DEPLOY_DEPLOY_OUTCOME_H
 
 #include "runtime/cli/api_client.h"
 

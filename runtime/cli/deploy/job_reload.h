@@ -2,8 +2,8 @@
 //
 // Hot reload of changed job files: `leat run` polls them, and `leat serve` reloads on SIGHUP. A
 // change that cannot be applied is reported, and the running job continues.
-#ifndef LEAT_CLI_SERVER_JOB_RELOAD_H
-#define LEAT_CLI_SERVER_JOB_RELOAD_H
+#ifndef LEAT_CLI_DEPLOY_JOB_RELOAD_H
+#define LEAT_CLI_DEPLOY_JOB_RELOAD_H
 
 #include "runtime/cli/server/live.h"
 #include "runtime/cli/server/settings_merge.h"

@@ -17,8 +17,8 @@
 //
 // So each is published once, and before any later output. The queue is a state table ordered by its
 // window column. The number CORRECTIONS exists while it may have rows, and counts the appends.
-#ifndef LEAT_ENGINE_OUTPUT_CORRECTIONS_H
-#define LEAT_ENGINE_OUTPUT_CORRECTIONS_H
+#ifndef LEAT_ENGINE_DEPLOY_CORRECTIONS_H
+#define LEAT_ENGINE_DEPLOY_CORRECTIONS_H
 
 #include "runtime/base/buf.h"
 #include "runtime/engine/delivery.h"

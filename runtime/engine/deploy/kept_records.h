@@ -19,8 +19,8 @@
 //
 // Each kept record and each action is in the journal, so a replay needs neither the other version
 // nor a review.
-#ifndef LEAT_ENGINE_ERRORS_KEPT_RECORDS_H
-#define LEAT_ENGINE_ERRORS_KEPT_RECORDS_H
+#ifndef LEAT_ENGINE_DEPLOY_KEPT_RECORDS_H
+#define LEAT_ENGINE_DEPLOY_KEPT_RECORDS_H
 
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/store.h"

@@ -2,8 +2,8 @@
 //
 // Lists what a job's keyed outputs have now. It runs the stateless paths to those outputs on the
 // current rows, in a run of its own that writes nothing, and captures the records and deliveries.
-#ifndef LEAT_ENGINE_OUTPUT_OUTPUT_LISTING_H
-#define LEAT_ENGINE_OUTPUT_OUTPUT_LISTING_H
+#ifndef LEAT_ENGINE_DEPLOY_OUTPUT_LISTING_H
+#define LEAT_ENGINE_DEPLOY_OUTPUT_LISTING_H
 
 #include "runtime/engine/store.h"
 

@@ -8,15 +8,15 @@
 // An operator calls these functions only while *pending_mode(o) is nonzero, which is the case:
 //
 //   in shadow mode   if the versions may differ in the operator's items. The calls are then logged
-//   after a switch   while the job has muted items, whose outputs the old version has published
+//   after a switch   while the job has suppressed items, whose outputs are already published
 //
-// A timer or a buffered record is muted by a mark of its own, and a window or an unmatched record
-// by its operator's horizon (jobs/deploy/rebuild/pending_horizons.h). An unmatched record that the
-// old version has paired may lie beyond the horizon, and then has a mark. A muted item passes its
-// mark on to the timers and buffered records that it creates, unless those lie beyond their own
-// horizon.
-#ifndef LEAT_ENGINE_PENDING_ITEMS_H
-#define LEAT_ENGINE_PENDING_ITEMS_H
+// A timer or a buffered record is suppressed by a mark of its own, and a window or an unmatched
+// record by its operator's firing bound (jobs/deploy/rebuild/firing_bounds.h). An unmatched record
+// that the old version has paired may lie beyond the firing bound, and then has a mark. A
+// suppressed item passes its mark on to the timers and buffered records that it creates, unless
+// those lie beyond their own firing bound.
+#ifndef LEAT_ENGINE_DEPLOY_PENDING_ITEMS_H
+#define LEAT_ENGINE_DEPLOY_PENDING_ITEMS_H
 
 #include "runtime/engine/operator.h"
 
@@ -24,7 +24,7 @@
 #define UNMATCHED_LEFT "left "
 #define UNMATCHED_RIGHT "right "
 
-// The kinds from PENDING_RECORD on fire only once. Those after it are muted by a horizon.
+// The kinds from PENDING_RECORD on fire only once. Those after it are suppressed by a firing bound.
 enum pending_kind {
     PENDING_TIMER,
     PENDING_DEADLINE,
@@ -33,7 +33,7 @@ enum pending_kind {
     PENDING_UNMATCHED,
     PENDING_KINDS
 };
-// An operator has a second horizon for deadlines, or for the right side of a join.
+// An operator has a second firing bound for deadlines, or for the right side of a join.
 enum { PENDING_LANES = 2 };
 
 struct pending_item {
@@ -50,11 +50,12 @@ static inline int pending_lane(const struct pending_item *x)
 
 // The item that is firing, if one is.
 struct pending_scope {
-    size_t firing; // 1 + the index of its event in the log; 0: none
-    bool drops;    // it is muted and no record, so its outputs are taken back
-    bool spends;   // it is a muted record, which runs as a spent one (outputs.spent)
-    bool retimes;  // what it emits may have had another time in the old version
-    // A row that a muted item has changed is running, so events that are made of it are dropped.
+    size_t firing;     // 1 + the index of its event in the log; 0: none
+    bool drops;        // it is suppressed and no record, so its outputs are taken back
+    bool is_published; // it is a suppressed record, which runs with outputs.is_published
+    bool retimes;      // what it emits may have had another time in the old version
+    // A row that a suppressed item has changed is running, so events that are made of it are
+    // dropped.
     bool only_rows;
 };
 
@@ -74,7 +75,7 @@ struct number_key pending_number(enum number_kind kind, const char *op,
                                  const struct pending_item *x, struct buf *scratch);
 
 // Notes that the running record `ev` has been buffered, or has set or cancelled a timer. That timer
-// is then no longer muted, unless a muted item is running.
+// is then no longer suppressed, unless a suppressed item is running.
 int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
                    const struct event *ev, struct err *e) LEAT_CHECKED;
 // Removes the mark, if any, of an unmatched record that has found a partner.
@@ -95,11 +96,11 @@ static inline int pending_emit(struct operator *o, const struct pending_item *x,
     pending_end(o, outer);
     return rc;
 }
-// Lets a muted timer reach keyed outputs until pending_end, and returns true. Returns false if
-// no muted timer is firing. It may be called in any mode.
-bool pending_unmute(struct operator *o, struct pending_scope *outer);
+// Lets a suppressed timer reach keyed outputs until pending_end, and returns true. Returns false if
+// no suppressed timer is firing. It may be called in any mode.
+bool pending_allow_rows(struct operator *o, struct pending_scope *outer);
 // Counts the running record `ev` as late if it is new, and adds to a window or an unmatched record
-// that is muted. Only the kind, the lane and the time of `x` matter.
+// that is suppressed. Only the kind, the lane and the time of `x` matter.
 int pending_count_late(struct operator *o, const struct pending_item *x, struct event *ev,
                        struct err *e) LEAT_CHECKED;
 

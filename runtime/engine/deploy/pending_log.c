@@ -13,8 +13,8 @@
 
 enum {
     MODE_LOGS = 1,
-    MODE_HAS_MUTED = 2,
-    MODE_NEAR_MUTED = 4, // an item of the operator may fire inside a muted item of another
+    MODE_HAS_SUPPRESSED = 2,
+    MODE_NEAR_SUPPRESSED = 4, // its items may fire inside a suppressed item of another operator
 };
 
 struct pending_log *pending_log_new(const struct plan *p)
@@ -154,7 +154,7 @@ struct number_key pending_number(enum number_kind kind, const char *op,
     return (struct number_key){.kind = kind, .owner = op, .detail = buf_cstr(scratch)};
 }
 
-// --- muted items ---
+// --- suppressed items ---
 
 static void flag_neighbours(struct run *r)
 {
@@ -163,13 +163,13 @@ static void flag_neighbours(struct run *r)
     for (int i = 0; i < r->plan->n_nodes; i++) {
         const struct plan_node *n = &r->plan->nodes[i];
 
-        modes[i] &= MODE_HAS_MUTED;
+        modes[i] &= MODE_HAS_SUPPRESSED;
         for (int k = 0; k < n->n_inputs; k++)
-            modes[i] |= modes[n->inputs[k].node] != 0 ? MODE_NEAR_MUTED : 0;
+            modes[i] |= modes[n->inputs[k].node] != 0 ? MODE_NEAR_SUPPRESSED : 0;
     }
 }
 
-int pending_log_load_muted(struct run *r, struct err *e)
+int pending_log_load_suppressed(struct run *r, struct err *e)
 {
     int64_t count;
 
@@ -181,37 +181,38 @@ int pending_log_load_muted(struct run *r, struct err *e)
 
         if (rc < 0)
             return rc;
-        r->pending->modes[i] = rc == 1 ? MODE_HAS_MUTED : 0;
+        r->pending->modes[i] = rc == 1 ? MODE_HAS_SUPPRESSED : 0;
     }
     flag_neighbours(r);
     return 0;
 }
 
-static bool is_muted(struct pending_scope s)
+static bool is_suppressed(struct pending_scope s)
 {
-    return s.drops || s.spends;
+    return s.drops || s.is_published;
 }
 
-// Tests whether a muted item is running, or a row that it has changed, or the retry of its result.
+// Tests whether a suppressed item is running, or a row that it has changed, or the retry of its
+// result.
 static bool is_repeat(const struct run *r)
 {
-    return is_muted(r->pending->scope) || r->pending->scope.only_rows || r->out.spent;
+    return is_suppressed(r->pending->scope) || r->pending->scope.only_rows || r->out.is_published;
 }
 
 void pending_log_begin_retry(struct run *r)
 {
     uint8_t *modes = r->pending->modes;
 
-    if (memchr(modes, MODE_LOGS, (size_t)r->plan->n_nodes) != NULL) // nothing is muted yet
+    if (memchr(modes, MODE_LOGS, (size_t)r->plan->n_nodes) != NULL) // nothing is suppressed yet
         return;
     for (int i = 0; i < r->plan->n_nodes; i++)
         if (modes[i] == 0)
-            modes[i] = MODE_NEAR_MUTED;
+            modes[i] = MODE_NEAR_SUPPRESSED;
 }
 
-// Changes the number of a node's marks and horizons. Downstream operators keep their modes for now,
-// since the last muted item has yet to run through them.
-static int count_muted(struct run *r, int node, int change, struct err *e)
+// Changes the number of a node's marks and firing bounds. Downstream operators keep their modes for
+// now, since the last suppressed item has yet to run through them.
+static int count_suppressed(struct run *r, int node, int change, struct err *e)
 {
     struct number_key key = NUMBER(SUPPRESSED_COUNT, r->plan->nodes[node].id);
     int64_t count = 0;
@@ -221,10 +222,10 @@ static int count_muted(struct run *r, int node, int change, struct err *e)
         return rc;
     run_undo_bytes(r, r->pending->modes, (size_t)r->plan->n_nodes);
     if (count + change <= 0) {
-        r->pending->modes[node] = MODE_NEAR_MUTED;
+        r->pending->modes[node] = MODE_NEAR_SUPPRESSED;
         return r->store->ops->number_drop(r->store, key, e);
     }
-    r->pending->modes[node] |= MODE_HAS_MUTED;
+    r->pending->modes[node] |= MODE_HAS_SUPPRESSED;
     return r->store->ops->number_put(r->store, key, count + change, e);
 }
 
@@ -234,15 +235,15 @@ static int prepare_write(struct run *r, struct err *e)
     return r->closing || r->sp ? 0 : run_savepoint(r, e);
 }
 
-// Deletes a mark or a horizon.
-static int drop_muted(struct operator *o, struct number_key key, struct err *e)
+// Deletes a mark or a firing bound.
+static int drop_suppressed(struct operator *o, struct number_key key, struct err *e)
 {
     struct run *r = o->run;
     int rc = prepare_write(r, e);
 
     if (rc == 0)
         rc = r->store->ops->number_drop(r->store, key, e);
-    return rc != 0 ? rc : count_muted(r, node_of(o), -1, e);
+    return rc != 0 ? rc : count_suppressed(r, node_of(o), -1, e);
 }
 
 // Removes the item's mark and returns 1, or returns 0 if it has none. A mark counts the buffered
@@ -252,7 +253,7 @@ static int take_mark(struct operator *o, const struct pending_item *x, struct er
     struct run *r = o->run;
     int64_t n;
 
-    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
+    if (!(*pending_mode(o) & MODE_HAS_SUPPRESSED) || r->probe != 0)
         return 0;
     struct number_key key =
         pending_number(NUMBER_SUPPRESSED_ITEM, o->node->id, x, &r->pending->scratch);
@@ -260,7 +261,7 @@ static int take_mark(struct operator *o, const struct pending_item *x, struct er
 
     if (rc != 1)
         return rc;
-    rc = n > 1 ? prepare_write(r, e) : drop_muted(o, key, e);
+    rc = n > 1 ? prepare_write(r, e) : drop_suppressed(o, key, e);
     if (rc == 0 && n > 1)
         rc = r->store->ops->number_put(r->store, key, n - 1, e);
     return rc == 0 ? 1 : rc;
@@ -285,7 +286,7 @@ static int add_mark(struct operator *o, const struct pending_item *x, struct err
         rc = r->store->ops->number_get(r->store, key, &n, e);
     if (rc >= 0)
         rc = r->store->ops->number_put(r->store, key, x->kind == PENDING_RECORD ? n + 1 : 1, e);
-    return rc != 0 || n > 0 ? rc : count_muted(r, node_of(o), 1, e);
+    return rc != 0 || n > 0 ? rc : count_suppressed(r, node_of(o), 1, e);
 }
 
 // Returns 1 if the old version has acted on a timer or record that the running item creates.
@@ -293,37 +294,37 @@ static int inherits_mark(struct operator *o, const struct pending_item *x, struc
 {
     struct run *r = o->run;
     struct pending_log *l = r->pending;
-    int64_t horizon = x->kind == PENDING_RECORD && is_muted(l->scope) ? INT64_MAX : INT64_MIN;
+    int64_t until = x->kind == PENDING_RECORD && is_suppressed(l->scope) ? INT64_MAX : INT64_MIN;
 
     if (!is_repeat(r) || r->probe != 0)
         return 0;
     if (x->kind == PENDING_RECORD && l->scope.retimes)
         return 1;
     int rc = r->store->ops->number_get(
-        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &horizon, e);
+        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &until, e);
 
-    return rc < 0 ? rc : x->at <= horizon;
+    return rc < 0 ? rc : x->at <= until;
 }
 
-// Returns 1 if a horizon mutes the item. Items fire in the order of their times, unless a record is
-// parked, so the first one beyond the horizon deletes it.
-static int check_horizon(struct operator *o, const struct pending_item *x, struct err *e)
+// Returns 1 if a firing bound suppresses the item. Items fire in the order of their times, unless a
+// record is parked, so the first one beyond the firing bound deletes it.
+static int check_firing_bound(struct operator *o, const struct pending_item *x, struct err *e)
 {
     struct run *r = o->run;
-    int64_t horizon;
+    int64_t until;
 
-    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
+    if (!(*pending_mode(o) & MODE_HAS_SUPPRESSED) || r->probe != 0)
         return 0;
     struct number_key key = NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x));
-    int rc = r->store->ops->number_get(r->store, key, &horizon, e);
+    int rc = r->store->ops->number_get(r->store, key, &until, e);
 
     if (rc != 1)
         return rc;
-    if (x->at > horizon)
-        return operator_may_defer(o) ? 0 : drop_muted(o, key, e);
+    if (x->at > until)
+        return operator_may_defer(o) ? 0 : drop_suppressed(o, key, e);
     rc = r->store->ops->number_get(
         r->store, pending_number(NUMBER_SUPPRESSED_EXCEPT, o->node->id, x, &r->pending->scratch),
-        &horizon, e);
+        &until, e);
     return rc < 0 ? rc : !rc;
 }
 
@@ -331,15 +332,15 @@ int pending_count_late(struct operator *o, const struct pending_item *x, struct 
                        struct err *e)
 {
     struct run *r = o->run;
-    int64_t horizon;
+    int64_t until;
 
-    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0 || is_repeat(r))
+    if (!(*pending_mode(o) & MODE_HAS_SUPPRESSED) || r->probe != 0 || is_repeat(r))
         return 0;
     int rc = r->store->ops->number_get(
-        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &horizon, e);
+        r->store, NUMBER(SUPPRESSED_UNTIL, o->node->id, pending_lane(x)), &until, e);
 
-    if (rc == 1 && x->at <= horizon)
-        run_late(o, ev, LATE_PROCESSED, horizon);
+    if (rc == 1 && x->at <= until)
+        run_late(o, ev, LATE_PROCESSED, until);
     return rc < 0 ? rc : 0;
 }
 
@@ -350,11 +351,11 @@ int pending_log_set_back(struct run *r, int64_t lowest, struct err *e)
     for (int i = 0; i < r->plan->n_nodes * PENDING_LANES && rc >= 0; i++) {
         const struct plan_node *n = &r->plan->nodes[i / PENDING_LANES];
         struct number_key key = NUMBER(SUPPRESSED_UNTIL, n->id, i % PENDING_LANES);
-        int64_t horizon = INT64_MIN;
+        int64_t until = INT64_MIN;
 
         if (n->traits.waits != NULL)
-            rc = r->store->ops->number_get(r->store, key, &horizon, e);
-        if (rc >= 0 && horizon > lowest)
+            rc = r->store->ops->number_get(r->store, key, &until, e);
+        if (rc >= 0 && until > lowest)
             rc = r->store->ops->number_put(r->store, key, lowest, e);
     }
     return rc < 0 ? rc : 0;
@@ -450,8 +451,8 @@ static void change_scope(struct run *r, struct pending_scope next)
         outputs_undo(&r->out, l->scope_outputs);
     if (l->scope.drops && r->deliveries != NULL)
         r->deliveries->n = l->scope_deliveries;
-    if (l->scope.spends || next.spends)
-        r->out.spent = next.spends;
+    if (l->scope.is_published || next.is_published)
+        r->out.is_published = next.is_published;
     l->scope = next;
     l->scope_outputs = outputs_mark(&r->out);
     l->scope_deliveries = r->deliveries != NULL ? r->deliveries->n : 0;
@@ -462,7 +463,7 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
 {
     struct pending_log *l = o->run->pending;
     struct pending_scope own = {.retimes = x->kind != PENDING_RECORD && x->kind != PENDING_WINDOW};
-    int rc = x->kind > PENDING_RECORD ? check_horizon(o, x, e) : 0;
+    int rc = x->kind > PENDING_RECORD ? check_firing_bound(o, x, e) : 0;
 
     if (rc == 0 && x->kind != PENDING_WINDOW)
         rc = take_mark(o, x, e);
@@ -473,19 +474,20 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
             o, (struct pending_event){.what = PENDING_FIRED, .item = *x, .owner = own.firing});
     }
     own.drops = rc == 1 && x->kind != PENDING_RECORD;
-    own.spends = rc == 1 && x->kind == PENDING_RECORD;
-    if (own.spends) { // a record is muted beyond the horizon only if its time has changed
+    own.is_published = rc == 1 && x->kind == PENDING_RECORD;
+    // A record is suppressed beyond the firing bound only if its time has changed.
+    if (own.is_published) {
         struct store *s = o->run->store;
-        int64_t horizon = INT64_MAX;
+        int64_t until = INT64_MAX;
 
-        rc = s->ops->number_get(s, NUMBER(SUPPRESSED_UNTIL, o->node->id, 0), &horizon, e);
-        own.retimes = x->at > horizon;
+        rc = s->ops->number_get(s, NUMBER(SUPPRESSED_UNTIL, o->node->id, 0), &until, e);
+        own.retimes = x->at > until;
     }
     change_scope(o->run, own);
     return rc < 0 ? rc : 0;
 }
 
-bool pending_unmute(struct operator *o, struct pending_scope *outer)
+bool pending_allow_rows(struct operator *o, struct pending_scope *outer)
 {
     *outer = o->run->pending->scope;
     if (outer->drops)
@@ -498,7 +500,7 @@ void pending_end(struct operator *o, struct pending_scope outer)
     if (logs(o))
         (void)add_event(o, (struct pending_event){.what = PENDING_RETURNED, .owner = outer.firing});
     change_scope(o->run, outer);
-    if (*pending_mode(o) == MODE_NEAR_MUTED && !is_muted(outer) && o->run->closing)
+    if (*pending_mode(o) == MODE_NEAR_SUPPRESSED && !is_suppressed(outer) && o->run->closing)
         flag_neighbours(o->run);
 }
 

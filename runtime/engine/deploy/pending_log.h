@@ -6,8 +6,8 @@
 // The changes of tables are sent at the end of a record, when its timers have returned. So whenever
 // the scope changes, the waiting changes are moved to a list here, each with the scope that made
 // it, and are later sent in that scope. Their order stays the same.
-#ifndef LEAT_ENGINE_RUN_PENDING_LOG_H
-#define LEAT_ENGINE_RUN_PENDING_LOG_H
+#ifndef LEAT_ENGINE_DEPLOY_PENDING_LOG_H
+#define LEAT_ENGINE_DEPLOY_PENDING_LOG_H
 
 #include "runtime/engine/output/outputs.h"
 #include "runtime/engine/deploy/pending_items.h"
@@ -51,7 +51,8 @@ bool pending_log_is_event_output(struct run *r, const struct plan_node *n);
 // Tests whether what the output node emits now must be dropped, since the old version has sent it.
 static inline bool pending_log_drops(struct run *r, const struct plan_node *n)
 {
-    return (r->pending->scope.only_rows || r->out.spent) && pending_log_is_event_output(r, n);
+    return (r->pending->scope.only_rows || r->out.is_published) &&
+           pending_log_is_event_output(r, n);
 }
 
 struct pending_log *pending_log_new(const struct plan *p);
@@ -60,11 +61,13 @@ void pending_log_clear(struct pending_log *l);
 size_t pending_log_bytes(const struct pending_log *l);
 // Between steps: logs the items of the nodes that are flagged in `watched`.
 void pending_log_watch(struct run *r, const bool *watched);
-// Finds the operators that have muted items, as of the last commit.
-int pending_log_load_muted(struct run *r, struct err *e) LEAT_CHECKED;
-// Makes all operators report their items, so that a spent record can mute those that it creates.
+// Finds the operators that have suppressed items, as of the last commit.
+int pending_log_load_suppressed(struct run *r, struct err *e) LEAT_CHECKED;
+// Makes all operators report their items, so that a record whose outputs are already published can
+// suppress those that it creates.
 void pending_log_begin_retry(struct run *r);
-// Lowers the horizons of muted items to the watermark to which event time has been set back.
+// Lowers the firing bounds of suppressed items to the watermark to which event time has been set
+// back.
 int pending_log_set_back(struct run *r, int64_t lowest, struct err *e) LEAT_CHECKED;
 // Gives the i-th change of the running record and enters its scope, or returns 0 after the last.
 // Call it only if the list is not empty, and call pending_log_end_changes afterwards in any case.

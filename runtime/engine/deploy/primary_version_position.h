@@ -2,8 +2,8 @@
 //
 // The position of a job's primary version, as of one of its commits. A shadow version follows it
 // (shadow_job_version.h).
-#ifndef LEAT_ENGINE_MODES_PRIMARY_VERSION_POSITION_H
-#define LEAT_ENGINE_MODES_PRIMARY_VERSION_POSITION_H
+#ifndef LEAT_ENGINE_DEPLOY_PRIMARY_VERSION_POSITION_H
+#define LEAT_ENGINE_DEPLOY_PRIMARY_VERSION_POSITION_H
 
 #include <stdlib.h>
 
@@ -13,8 +13,8 @@
 #include "runtime/engine/store.h"
 #include "runtime/record/keys/key_text.h"
 
-// What a callback of the store's `unmute` may return, besides 0 and errors.
-enum { OWED_DELETE = 1, OWED_STOP };
+// What a callback of the store's `end_shadow_mode` may return, besides 0 and errors.
+enum { UNPUBLISHED_DELETE = 1, UNPUBLISHED_STOP };
 // The skip reason for a record that failed during a rebuild, but whose effect is in the migrated
 // state. The text is stored and compared, so it must not change.
 #define PAIR_COUNTED "the previous version has counted it in what was carried over"
@@ -27,10 +27,10 @@ struct primary_parked {
     int64_t id;
     int class;
     int64_t timestamp;
-    struct bytes entry, holds, edited;
+    struct bytes entry, locks, edited; // `locks` is parked_row.holds
     uint64_t value_hash;
     struct bytes skipped, message; // the reason and the error; BYTES_NULL: it is still parked
-    bool is_holding;               // it locks its keys
+    bool locks_keys;               // whether those locks apply
     bool is_met;                   // for the host: the shadow has parked it too
     int already_published;
     struct primary_parked *next; // another one with the same name, or NULL
@@ -60,19 +60,20 @@ struct primary {
     int64_t n_parked;          // how many of them are not skipped
     struct plan_errors errors; // its `park` and `park_all`
     struct hashmap disorders;  // each source's disorder in ms, as an int64_t, keyed by topic
-    // The watermarks that do not follow from those of the sources, keyed by primary_meeting().
-    struct hashmap meetings;
+    // The watermarks that do not follow from those of the sources, keyed by
+    // primary_operator_name().
+    struct hashmap operator_watermarks;
     struct primary_actions *actions; // ordered by commit
     size_t n_actions;
     struct hashmap resolved; // the commit of each skip or retry among them, by primary_subject()
-    int64_t last_amendment;  // the journal's newest skip, edit or undo, or 0
+    int64_t last_action;     // the journal's newest skip, edit or undo, or 0
     bool is_continued;       // set by the host: the shadow began with state
     // Set by a backfill, by node: any other source takes the primary's watermarks, even in a job
     // without outputs.
     const bool *keeps_own_time;
     // The first commit whose actions the shadow has yet to repeat: now, and as of its last step.
     int64_t next_actions, committed_next_actions;
-    bool unpublished; // the output topics do not match the primary's database (republish.h)
+    bool topics_lag; // the output topics do not match the primary's database (republish.h)
     struct arena arena;
 };
 
@@ -100,7 +101,7 @@ static inline void primary_name_format(struct bytes name, char *out, size_t size
 }
 
 // Names an operator by its id and fingerprint, so that it has the same inputs in both versions.
-static inline struct bytes primary_meeting(const struct plan_node *n, struct buf *out)
+static inline struct bytes primary_operator_name(const struct plan_node *n, struct buf *out)
 {
     buf_clear(out);
     buf_printf(out, "%016llx %s", (unsigned long long)n->fingerprint, n->id);

@@ -63,7 +63,7 @@ static const struct store_offset *primary_offset(const struct inputs *in,
                                                  const struct input_part *p)
 {
     const struct input_source *s = &in->sources[p->source];
-    const struct store_offset *o = find(in->lead, s->plan->topic, p->partition, by_partition);
+    const struct store_offset *o = find(in->primary, s->plan->topic, p->partition, by_partition);
 
     return o != NULL && input_is_same_topic(o->topic_id, &s->topic) ? o : NULL;
 }
@@ -85,8 +85,8 @@ static void bound_input(struct job *j)
     for (int i = 0; i < j->in.n_parts; i++) {
         struct input_part *p = &j->in.parts[i];
         const struct input_source *s = &j->in.sources[p->source];
-        int64_t limit = shadow_limit(j->in.lead, s->plan->topic, &s->topic, p->partition);
-        bool in_outbox = s->is_events && j->in.lead->unpublished; // see job_entities.h
+        int64_t limit = shadow_limit(j->in.primary, s->plan->topic, &s->topic, p->partition);
+        bool in_outbox = s->is_events && j->in.primary->topics_lag; // see job_entities.h
 
         primary_lag += p->stable > limit ? p->stable - limit : 0;
         if (limit != INT64_MAX)
@@ -99,6 +99,8 @@ static void bound_input(struct job *j)
             merge_clear(&j->in.merge);
         }
         p->stable = min_i64(p->stable, p->limit);
+        // Invariant 3 of jobs/deploy/deploy.h.
+        ASSERT(p->stable <= limit && (!p->has_head || p->record.offset < p->limit));
     }
     if (hooks_of(j)->primary_lag != NULL)
         *hooks_of(j)->primary_lag = primary_lag;
@@ -139,8 +141,8 @@ static struct source_progress progress_of(const struct inputs *in, int source)
     }
     b.same_time = ours == theirs;
     with_clock.idle_ms = s->plan->idle_ms;
-    b.w = b.idle ? watermark_at(&with_clock, in->lead->now) : s->wm.w;
-    b.most = watermark_by_clock(&with_clock, in->lead->now);
+    b.w = b.idle ? watermark_at(&with_clock, in->primary->now) : s->wm.w;
+    b.most = watermark_by_clock(&with_clock, in->primary->now);
     return b;
 }
 
@@ -148,7 +150,7 @@ static struct source_progress progress_of(const struct inputs *in, int source)
 static int64_t with_own_disorder(const struct inputs *in, const struct input_part *p, int64_t w)
 {
     const struct plan_source *s = in->sources[p->source].plan;
-    const int64_t *theirs = hashmap_get(&in->lead->disorders, bytes_str(s->topic));
+    const int64_t *theirs = hashmap_get(&in->primary->disorders, bytes_str(s->topic));
 
     return watermark_less(w, max_i64(s->disorder_ms - (theirs != NULL ? *theirs : 0), 0));
 }
@@ -160,7 +162,7 @@ static bool align(const struct inputs *in, const struct input_part *p,
     const struct store_offset *o = primary_offset(in, p);
     const struct watermark_part was = *w;
     bool publishes = plan_has_outputs(in->plan) || plan_has_sinks(in->plan);
-    const bool *own_time = in->lead->keeps_own_time;
+    const bool *own_time = in->primary->keeps_own_time;
     bool adopts = own_time != NULL && !own_time[in->sources[p->source].node];
 
     w->idle = in->sources[p->source].plan->idle_ms >= 0 && has_arrived(p) && (o == NULL || o->idle);
@@ -197,8 +199,9 @@ static bool follow_time(struct job *j, bool moves)
             if (moves)
                 s->wm.parts[p->slot] = w;
         }
-        s->wm.lets = b.arrived && b.idle ? in->lead->now - s->plan->disorder_ms - s->plan->idle_ms
-                                         : WATERMARK_NONE;
+        s->wm.lets = b.arrived && b.idle
+                         ? in->primary->now - s->plan->disorder_ms - s->plan->idle_ms
+                         : WATERMARK_NONE;
         if (moves)
             watermark_loaded(&s->wm);
     }
@@ -218,19 +221,20 @@ static bool has_primary_time(const struct inputs *in, const struct input_part *p
 // Tests whether an operator lags the watermark that idle sources have given it in the primary; with
 // `moves`, raises it. That must wait until all input has run, which could otherwise be late. So
 // a step raises only one operator, whose results may be the input of the next.
-static bool follow_meetings(struct job *j, bool moves)
+static bool follow_operator_watermarks(struct job *j, bool moves)
 {
-    const struct primary *l = j->in.lead;
+    const struct primary *l = j->in.primary;
     struct buf name = BUF_EMPTY;
     bool lags = false;
 
     for (int i = 0; i < j->in.n_parts; i++)
-        if (l->meetings.n == 0 || !has_primary_time(&j->in, &j->in.parts[i]))
+        if (l->operator_watermarks.n == 0 || !has_primary_time(&j->in, &j->in.parts[i]))
             return false;
     if (run_time_is_due(j->time, l->now))
         return false;
     for (int i = 0; i < j->in.plan->n_nodes && !lags; i++) {
-        const int64_t *w = hashmap_get(&l->meetings, primary_meeting(&j->in.plan->nodes[i], &name));
+        const int64_t *w = hashmap_get(&l->operator_watermarks,
+                                       primary_operator_name(&j->in.plan->nodes[i], &name));
 
         lags = w != NULL && run_time_raise_meeting(j->time, i, *w, moves);
     }
@@ -240,13 +244,13 @@ static bool follow_meetings(struct job *j, bool moves)
 
 static bool moves_time(struct job *j)
 {
-    return follow_time(j, false) || follow_meetings(j, false);
+    return follow_time(j, false) || follow_operator_watermarks(j, false);
 }
 
 static void set_time(struct job *j)
 {
     if (!follow_time(j, true))
-        (void)follow_meetings(j, true);
+        (void)follow_operator_watermarks(j, true);
     idleness_write_shadow(&j->in, &j->silence);
 }
 
@@ -301,7 +305,7 @@ static bool is_same_input(const struct job *j, struct plan_input entry,
 // of a row for example. Such a skip is not inherited.
 static int parked(struct job *j, const struct parking_again *again, struct err *e)
 {
-    const struct primary *l = j->in.lead;
+    const struct primary *l = j->in.primary;
     struct buf name = BUF_EMPTY;
     struct parked_row row;
     int rc = j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e);
@@ -343,14 +347,14 @@ static int64_t offset_at(const struct job *j, const struct primary_actions *a,
     const struct store_offset *o = find(&then, topic, p->partition, by_partition);
 
     if (o == NULL)
-        return find(j->in.lead, topic, 0, by_topic) != NULL ? 0 : INT64_MAX;
+        return find(j->in.primary, topic, 0, by_topic) != NULL ? 0 : INT64_MAX;
     return min_i64(o->next, p->limit);
 }
 
 // Returns the primary's next actions if the shadow has reached their offsets, or else NULL.
 static const struct primary_actions *due_actions(const struct job *j)
 {
-    const struct primary_actions *a = next_actions(j->in.lead);
+    const struct primary_actions *a = next_actions(j->in.primary);
 
     // At the limit, the shadow can read no further without them.
     if (a == NULL || j->parking.count >= job_parked_limit(j))
@@ -368,7 +372,7 @@ static const struct primary_actions *due_actions(const struct job *j)
 // partition may reach its offset before the record of another one fails.
 static bool stops_at_actions(const struct job *j)
 {
-    return j->parking.count > 0 || (j->in.n_parts > 1 && j->in.lead->is_continued);
+    return j->parking.count > 0 || (j->in.n_parts > 1 && j->in.primary->is_continued);
 }
 
 static bool must_act(const struct job *j)
@@ -381,13 +385,13 @@ static bool precedes_actions(const void *arg, int part)
     const struct job *j = arg;
     const struct input_part *p = &j->in.parts[part];
 
-    return p->record.offset < offset_at(j, next_actions(j->in.lead), p);
+    return p->record.offset < offset_at(j, next_actions(j->in.primary), p);
 }
 
 // Prefers the records that the primary had read before its next actions, whatever their times.
 static void choose_head(struct job *j)
 {
-    if (stops_at_actions(j) && next_actions(j->in.lead) != NULL)
+    if (stops_at_actions(j) && next_actions(j->in.primary) != NULL)
         merge_prefer(&j->in.merge, precedes_actions, j);
 }
 
@@ -436,7 +440,7 @@ static int repeat_action(struct job *j, const struct primary_action *a, int64_t 
 // partition was slow to deliver its records.
 static void warn_if_misplaced(const struct job *j, const struct primary_actions *a)
 {
-    if (a->n_offsets == 0 || !j->in.lead->is_continued)
+    if (a->n_offsets == 0 || !j->in.primary->is_continued)
         return;
     for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
         int64_t offset = offset_at(j, a, p), head = p->has_head ? p->record.offset : p->next;
@@ -495,10 +499,10 @@ static int add_awaiting_id(void *arg, const struct parked_row *row)
 // but the shadow's would come at other offsets.
 static int cancel_retries(struct job *j, struct err *e)
 {
-    struct awaiting_ids ids = {.primary = j->in.lead};
+    struct awaiting_ids ids = {.primary = j->in.primary};
     struct parked_row row;
     int64_t due = INT64_MAX;
-    int rc = next_actions(j->in.lead) != NULL ? parking_next(&j->parking, &due, e) : 0;
+    int rc = next_actions(j->in.primary) != NULL ? parking_next(&j->parking, &due, e) : 0;
 
     if (rc == 0 && due <= j->parking.now)
         rc = j->store->ops->park_scan(j->store, NULL, NULL, add_awaiting_id, &ids, e);
@@ -521,14 +525,14 @@ static int warn_of_retry(struct job *j, struct err *e)
     struct parked_row row;
     struct buf name = BUF_EMPTY;
 
-    if (j->parking.count == 0 || !j->in.lead->is_continued || hooks_of(j)->has_warned_of_retry ||
+    if (j->parking.count == 0 || !j->in.primary->is_continued || hooks_of(j)->has_warned_of_retry ||
         !(plan_has_outputs(j->plan) || plan_has_sinks(j->plan)))
         return 0;
     int rc = j->store->ops->park_due(j->store, j->run.arena, &row, e);
     if (rc != 1 || row.next_at > j->parking.now)
         return rc < 0 ? rc : 0;
     char shown[320];
-    bool is_parked_in_both = hashmap_get(&j->in.lead->parked, primary_name(&row, &name)) != NULL;
+    bool is_parked_in_both = hashmap_get(&j->in.primary->parked, primary_name(&row, &name)) != NULL;
 
     primary_name_format(buf_bytes(&name), shown, sizeof shown);
     buf_deinit(&name);
@@ -581,7 +585,7 @@ static const struct primary_parked *find_equal(struct job *j, const struct parke
     const struct primary_parked *found = NULL;
 
     for (const struct primary_parked *p =
-             hashmap_get(&j->in.lead->parked, primary_name(r, &j->kept.name));
+             hashmap_get(&j->in.primary->parked, primary_name(r, &j->kept.name));
          p != NULL; p = p->next)
         if (bytes_eq(p->entry, r->entry) && p->value_hash == bytes_hash(r->value, 0) &&
             (found == NULL || !bytes_is_null(found->skipped)))
@@ -610,7 +614,7 @@ static const struct primary_parked *find_in_primary(struct job *j, struct plan_i
     if (found != NULL || (has_value && !may_have_other_value(j, entry, r)))
         return found;
     for (const struct primary_parked *p =
-             hashmap_get(&j->in.lead->parked, primary_name(r, &j->kept.name));
+             hashmap_get(&j->in.primary->parked, primary_name(r, &j->kept.name));
          p != NULL; p = p->next)
         if (is_same_input(j, entry, p, r) && (found == NULL || !bytes_is_null(found->skipped)))
             found = p;
@@ -622,22 +626,22 @@ static void keeps(struct job *j, struct plan_input entry, const struct parked_ro
 {
     const struct primary_parked *p = find_in_primary(j, entry, r);
     bool is_source = j->plan->nodes[entry.node].kind == NODE_SOURCE;
-    bool is_amended = k->method != KEEP_NOT;
+    bool has_action = k->method != KEEP_NOT;
 
-    if (is_amended || parked_is_kept(r))
-        k->is_deferred = awaits_action(j->in.lead, primary_subject(r, &j->kept.name));
+    if (has_action || parked_is_kept(r))
+        k->is_deferred = awaits_action(j->in.primary, primary_subject(r, &j->kept.name));
     if (k->is_deferred)
         k->method = KEEP_AFTER_PROBE;
     if (p == NULL)
         return;
-    if (is_amended) {
+    if (has_action) {
         k->class = p->class;
         k->message = p->message;
     } else if (bytes_is_null(p->skipped) && hooks_of(j)->keeps_at[entry.node] &&
-               (p->is_holding || !is_source) && !fail_switch("shadow_runs_parked")) {
+               (p->locks_keys || !is_source) && !fail_switch("shadow_runs_parked")) {
         k->method = KEEP_AFTER_TRIAL;
-        k->class = p->is_holding ? 0 : p->class;
-        k->locks = p->holds;
+        k->class = p->locks_keys ? 0 : p->class;
+        k->locks = p->locks;
     }
     if (k->method != KEEP_NOT && p->class == LEAT_ECRASH)
         k->method = KEEP_UNSEEN;
@@ -648,7 +652,7 @@ static void keeps(struct job *j, struct plan_input entry, const struct parked_ro
 
 static void init_inputs(struct job *j)
 {
-    j->in.lead = &hooks_of(j)->primary;
+    j->in.primary = &hooks_of(j)->primary;
     for (int i = 0; i < j->in.n_sources; i++)
         j->in.sources[i].wm.idle_ms = -1;
 }
@@ -719,7 +723,7 @@ struct job_mode shadow_mode(struct shadow_hooks *hooks)
                              .keeps = hooks->keeps_at != NULL ? keeps : NULL,
                              .action_of = action_of,
                              .poll_ms = SHADOW_POLL_MS,
-                             .muted = true,
+                             .suppresses_outputs = true,
                              .init_inputs = init_inputs,
                              .poll = poll_primary,
                              .bound_input = bound_input,

@@ -24,8 +24,8 @@
 // not comparable. A shadow without outputs has nothing to duplicate or lose: it computes watermarks
 // with its own settings, at the primary's clock. An input that the primary lacks is read up to its
 // end as of the last poll of the primary.
-#ifndef LEAT_ENGINE_MODES_SHADOW_JOB_VERSION_H
-#define LEAT_ENGINE_MODES_SHADOW_JOB_VERSION_H
+#ifndef LEAT_ENGINE_DEPLOY_SHADOW_JOB_VERSION_H
+#define LEAT_ENGINE_DEPLOY_SHADOW_JOB_VERSION_H
 
 #include "runtime/engine/modes/job_mode_hooks.h"
 #include "runtime/engine/deploy/primary_version_position.h"

@@ -389,12 +389,12 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
     return true;
 }
 
-// What a muted item has emitted must publish nothing when it is retried either.
-static int spend_if_muted(struct parking *p, int64_t id, struct err *e)
+// What a suppressed item has emitted must publish nothing when it is retried either.
+static int mark_if_suppressed(struct parking *p, int64_t id, struct err *e)
 {
     struct pending_scope scope = p->run->pending->scope;
 
-    if (!scope.drops && !scope.spends)
+    if (!scope.drops && !scope.is_published)
         return 0;
     return p->store->ops->number_put(p->store, NUMBER(PUBLISHED, .a = id), PUBLISHED_OUTPUTS, e);
 }
@@ -425,7 +425,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     set_holds(p, &row, NULL);
     rc = p->store->ops->park_add(p->store, &row, e);
     if (rc == 0)
-        rc = spend_if_muted(p, row.id, e);
+        rc = mark_if_suppressed(p, row.id, e);
     if (rc == 0)
         rc = kept_records_journal(p, row.id, e);
     if (rc != 0)
@@ -549,8 +549,8 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
 {
     struct err why = {0};
     struct store *s = p->store;
-    int64_t spent = 0, overwrite = 0;
-    int rc = s->ops->number_get(s, NUMBER(PUBLISHED, .a = row->id), &spent, e);
+    int64_t published = 0, overwrite = 0;
+    int rc = s->ops->number_get(s, NUMBER(PUBLISHED, .a = row->id), &published, e);
 
     if (rc >= 0)
         rc = s->ops->number_get(s, NUMBER(MAY_OVERWRITE, .a = row->id), &overwrite, e);
@@ -562,11 +562,11 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     p->overtaken = false;
     p->blocker = 0;
     p->may_overwrite = overwrite != 0 || bytes_eq_str(row->entry, COMMANDS_ENTRY);
-    p->run->out.spent = (spent & PUBLISHED_OUTPUTS) != 0;
-    if (p->run->out.spent)
+    p->run->out.is_published = (published & PUBLISHED_OUTPUTS) != 0;
+    if (p->run->out.is_published)
         pending_log_begin_retry(p->run);
     why.code = rc = again->rerun(again->arg, row, &why);
-    p->run->out.spent = p->may_overwrite = false;
+    p->run->out.is_published = p->may_overwrite = false;
     if (rc != 0 && class_of(rc) == 0) {
         if (e != NULL)
             *e = why;
@@ -575,8 +575,8 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     tally(p, row->state, -1);
     if (rc == 0)
         return p->store->ops->park_remove(p->store, row->id, e);
-    return failed_again(p, row, was_final(p, row) || (spent & PUBLISHED_DEAD_LETTER), again->now,
-                        &why, e);
+    return failed_again(p, row, was_final(p, row) || (published & PUBLISHED_DEAD_LETTER),
+                        again->now, &why, e);
 }
 
 // Lets go of the holder's entities, handles what was deferred for it, and frees it.

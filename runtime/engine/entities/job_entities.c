@@ -157,8 +157,8 @@ static void skip_commands(struct job *j)
     struct input_part *p = x->commands;
     const struct input_source *s = source_of(j, p);
 
-    x->restores =
-        j->in.lead != NULL && shadow_limit(j->in.lead, s->plan->topic, &s->topic, 0) == INT64_MAX;
+    x->restores = j->in.primary != NULL &&
+                  shadow_limit(j->in.primary, s->plan->topic, &s->topic, 0) == INT64_MAX;
     if (x->restores) { // the primary version has no entities, so the commands wait for the switch
         hide(j, p);
     } else if (fail_switch("rebuild_decides")) { // negative control: events are no longer facts

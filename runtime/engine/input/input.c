@@ -339,13 +339,13 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
                        "input %s/%d: the partition is new; records of one key may now be in two "
                        "partitions. To read them all from the start, %s",
                        s->topic, p->partition, recompute_advice(in->plan));
-    if (in->lead != NULL) { // for a follower, "latest" is where the lead stands
+    if (in->primary != NULL) { // in shadow mode, "latest" is the offset of the primary
         int64_t limit =
-            shadow_limit(in->lead, s->topic, &in->sources[p->source].topic, p->partition);
+            shadow_limit(in->primary, s->topic, &in->sources[p->source].topic, p->partition);
         stable = limit < start ? start : limit < stable ? limit : stable;
     }
     // All records of a new partition are news, and so are those of a topic that the job waited for.
-    bool is_new = known || (in->sources[p->source].was_absent && in->lead == NULL);
+    bool is_new = known || (in->sources[p->source].was_absent && in->primary == NULL);
     p->next = p->first = s->from_latest && !is_new ? stable : start;
     if (p->next > 0)
         p->epoch = p->stored_epoch = input_current_epoch(p->log);

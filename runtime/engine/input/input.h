@@ -126,7 +126,7 @@ struct inputs {
     int n_begun;     // the first so many partitions know where they begin
     int64_t seen_ms; // inputs_seen_ms before the stable ends were last sampled
     struct merge merge;
-    const struct primary *lead; // NULL unless the job follows another version
+    const struct primary *primary; // NULL unless the job follows another version
     bool skips_commands;        // whether the job only evolves its entities from their events
     int64_t decision_time;      // the event time of the events that commands produce in this step
     const struct suspect *suspect;

@@ -73,8 +73,8 @@ int input_load_read(struct inputs *in, struct input_part *p, struct err *e)
 // Notes that the version or lost database which the job follows has read a former topic.
 static int write_gone(struct inputs *in, const struct input_source *s, struct err *e)
 {
-    for (size_t i = 0; i < in->lead->n_offsets; i++) {
-        const struct store_offset *o = &in->lead->offsets[i];
+    for (size_t i = 0; i < in->primary->n_offsets; i++) {
+        const struct store_offset *o = &in->primary->offsets[i];
 
         if (o->partition < 0 || strcmp(o->topic, s->plan->topic) != 0 ||
             input_is_same_topic(o->topic_id, &s->topic))
@@ -91,7 +91,7 @@ int input_write_lost(struct inputs *in, const struct input_part *p, struct err *
 
     if (rc == 0 && p->committed < 0 && p->lost > 0)
         rc = s->ops->number_put(s, part_number(in, p, NUMBER_BEGAN), p->lost, e);
-    if (rc == 0 && p->committed < 0 && p->slot == 0 && in->lead != NULL)
+    if (rc == 0 && p->committed < 0 && p->slot == 0 && in->primary != NULL)
         rc = write_gone(in, &in->sources[p->source], e);
     bool is_stored = p->next - p->n_read == p->committed - p->stored_n_read &&
                      (p->stored_n_read > 0 || p->n_read == 0);

@@ -22,7 +22,7 @@ void idleness_write_shadow(const struct inputs *in, struct buf *out)
 {
     buf_clear(out);
     buf_append_byte(out, OF_SHADOW);
-    buf_append_be64(out, (uint64_t)in->lead->now);
+    buf_append_be64(out, (uint64_t)in->primary->now);
     for (int i = 0; i < in->n_sources; i++) {
         const struct watermark *m = &in->sources[i].wm;
 

@@ -234,7 +234,8 @@ int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
     size_t pos;
     int rc = check_size(o, row, e);
 
-    if (rc != 0 || (o->spent && !(o->dests[row->dest].kinds & (OUTPUT_ROWS | OUTPUT_LETTERS))))
+    if (rc != 0 ||
+        (o->is_published && !(o->dests[row->dest].kinds & (OUTPUT_ROWS | OUTPUT_LETTERS))))
         return rc;
     ASSERT(!o->committed);
     r = new_row(o);

@@ -68,7 +68,7 @@ struct outputs {
     int64_t n_spilled;     // the rows of this step that outputs_spilled has dropped from memory
     int64_t first_spilled; // the id of the first of them
     // another version has published the running record's events (primary_version_position.h)
-    bool spent;
+    bool is_published;
     bool committed; // the rows are committed; they stay until the next step begins
 };
 

@@ -319,8 +319,8 @@ DIRECT(number_get, (key, v, e), struct number_key key, int64_t *v, struct err *e
 DIRECT(ruling_get, (output, topic, out, e), bool output, const char *topic, struct ruling *out,
        struct err *e)
 
-DIRECT_WRITE(unmute, (each, arg, e), int (*each)(void *arg, const struct outbox_row *r), void *arg,
-             struct err *e)
+DIRECT_WRITE(end_shadow_mode, (each, arg, e), int (*each)(void *arg, const struct outbox_row *r),
+             void *arg, struct err *e)
 DIRECT_WRITE(park_add, (r, e), struct parked_row *r, struct err *e)
 DIRECT_WRITE(park_update, (r, e), const struct parked_row *r, struct err *e)
 DIRECT_WRITE(park_remove, (id, e), int64_t id, struct err *e)
@@ -358,7 +358,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(outbox_marking);
     WRAP(outbox_waiting);
     WRAP(outbox_marks);
-    WRAP(unmute);
+    WRAP(end_shadow_mode);
     WRAP(park_add);
     WRAP(park_update);
     WRAP(park_remove);

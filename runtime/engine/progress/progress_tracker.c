@@ -63,7 +63,7 @@ static void tracker_open(struct job *j)
 }
 
 // Returns the tracker, with columns for the present partitions, or NULL if there is nothing to do.
-// A version that has just taken over first has to queue the outputs that it owes.
+// A version that has just taken over first has to queue its unpublished outputs.
 static struct progress_tracker *tracker_of(struct job *j, int64_t *wanted_ns)
 {
     if (j->config.progress == NULL || !job_progress_is_wanted(j->config.progress, wanted_ns) ||

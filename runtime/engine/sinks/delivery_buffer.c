@@ -345,8 +345,8 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
         x.d.options = plain;
     if (rc == 0)
         rc = check_limits(&x, e);
-    // An earlier version of the job has delivered the events of a spent record.
-    if (rc != 0 || (r->out.spent && !b->carries_rows[n - r->plan->nodes]))
+    // An earlier version of the job has already delivered the events of this record.
+    if (rc != 0 || (r->out.is_published && !b->carries_rows[n - r->plan->nodes]))
         return rc;
     if (b->inputs != NULL) {
         write_identity(b, ev);

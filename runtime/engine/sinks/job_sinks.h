@@ -5,7 +5,8 @@
 // without sinks.
 //
 //   the job                         sends            stores results
-//   is not ready, muted or stopped  no               no
+//   is not ready, or has stopped    no               no
+//   is in shadow mode               no               no
 //   runs                            confirmed rows   with the next step, or in their own commit
 //                                                    when idle or after RESULTS_WAIT_MS
 //   has an outdated window          no               at once; it then reloads, and sends again

@@ -160,12 +160,12 @@ int backfill_firings_take_delivery(struct backfill_firings *f, const struct outb
     return keep_if_fired(f, -1, r, f->n_deliveries++, e);
 }
 
-static int drop_unless_owed(void *arg, const struct outbox_row *r)
+static int drop_unless_unpublished(void *arg, const struct outbox_row *r)
 {
     struct backfill_firings *f = arg;
-    int rc = pending_handover_is_owed(f->pending, r->id, false, f->err);
+    int rc = pending_handover_is_unpublished(f->pending, r->id, false, f->err);
 
-    return rc < 0 ? rc : rc == 1 ? 0 : OWED_DELETE;
+    return rc < 0 ? rc : rc == 1 ? 0 : UNPUBLISHED_DELETE;
 }
 
 int backfill_firings_prune(struct backfill_firings *f, struct err *e)
@@ -179,7 +179,7 @@ int backfill_firings_prune(struct backfill_firings *f, struct err *e)
     f->err = e;
     int rc = s->ops->begin(s, c.now, e);
     rc = rc == 0 ? pending_handover_match(f->pending, false, e) : rc;
-    rc = rc == 0 ? shadow_outputs_each_pending(s, drop_unless_owed, f, e) : rc;
+    rc = rc == 0 ? shadow_outputs_each_pending(s, drop_unless_unpublished, f, e) : rc;
     rc = rc == 0 ? pending_handover_end_match(f->pending, NULL, e) : rc;
     rc = rc == 0 ? s->ops->commit(s, &c, NULL, e) : rc;
     if (rc != 0) {

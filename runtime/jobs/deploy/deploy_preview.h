@@ -2,11 +2,11 @@
 //
 // Previews what starting a job file would do to the existing data, for `leat plan`. Read-only, so a
 // server may be running.
-#ifndef LEAT_JOBS_DEPLOY_PREVIEW_H
-#define LEAT_JOBS_DEPLOY_PREVIEW_H
+#ifndef LEAT_JOBS_DEPLOY_DEPLOY_PREVIEW_H
+#define LEAT_JOBS_DEPLOY_DEPLOY_PREVIEW_H
 
 #include "projections/jobfile.h"
-#include "runtime/jobs/deploy/deployment.h"
+#include "runtime/jobs/deploy/deploy.h"
 #include "runtime/jobs/deploy/rebuild/input_gaps.h"
 #include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/deploy/retained_input_ranges.h"

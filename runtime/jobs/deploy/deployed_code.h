@@ -7,10 +7,10 @@
 // replicated database deployed.db matters only while another version is wanted: one that is being
 // built, possibly without a database yet, or one that was rolled back.
 //
-// The local file `submitted` holds the code that this process last submitted. A process submits its
+// The local file `submitted` has the code that this process last submitted. A process submits its
 // job file of its own accord only as enum deploy_condition allows, so a stale file reverts nothing.
-#ifndef LEAT_JOBS_DEPLOYED_CODE_H
-#define LEAT_JOBS_DEPLOYED_CODE_H
+#ifndef LEAT_JOBS_DEPLOY_DEPLOYED_CODE_H
+#define LEAT_JOBS_DEPLOY_DEPLOYED_CODE_H
 
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"

@@ -36,7 +36,7 @@ struct edit_input {
 struct edit_output {
     const char *subject; // "topic totals"
     enum part_change change;
-    bool is_keyed; // it holds rows by key, which a change corrects
+    bool is_keyed; // it has rows by key, which a change corrects
 };
 
 struct edit_reach {

@@ -491,7 +491,7 @@ int edit_verdict_find(struct edit_verdict *out, const struct edit_reach *r,
     ask(&d);
     describe(&d);
     arena_deinit(&d.arena);
-    // Nothing is lost unasked.
+    // Invariant 7: nothing is lost unasked.
     ASSERT(!method_builds(out->method) || out->questions.n > 0 ||
            !has(r, recomputed_by(out->method), true));
     return 0;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Preflight checks of `leat plan` against an external cluster.
-#ifndef LEAT_JOBS_EXTERNAL_CLUSTER_PREFLIGHT_H
-#define LEAT_JOBS_EXTERNAL_CLUSTER_PREFLIGHT_H
+#ifndef LEAT_JOBS_DEPLOY_EXTERNAL_CLUSTER_PREFLIGHT_H
+#define LEAT_JOBS_DEPLOY_EXTERNAL_CLUSTER_PREFLIGHT_H
 
 #include "runtime/base/buf.h"
 #include "runtime/connect/kafka/cluster_check.h"

@@ -78,7 +78,7 @@ int fallback_reader_new(struct fallback_reader **out, int version, char *db, str
     return 0;
 }
 
-// Copies what position_paths.h needs, because a request may hold `s` for longer than `p` lives.
+// Copies what position_paths.h needs, because a request may retain `s` for longer than `p` lives.
 void fallback_reader_set_topology(struct fallback_reader *s, const struct plan *p)
 {
     struct plan *copy = heap_zalloc(sizeof *copy);

@@ -6,8 +6,8 @@
 // previous version had read, queries are served from the previous version's database, with that
 // version's named queries. That database no longer advances, so a request for a later position
 // waits until the new version takes over. Results therefore never go back in time.
-#ifndef LEAT_JOBS_FALLBACK_READER_H
-#define LEAT_JOBS_FALLBACK_READER_H
+#ifndef LEAT_JOBS_DEPLOY_FALLBACK_READER_H
+#define LEAT_JOBS_DEPLOY_FALLBACK_READER_H
 
 #include "projections/query/reader_pool.h"
 #include "runtime/http/server.h"

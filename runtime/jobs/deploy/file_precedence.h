@@ -18,8 +18,8 @@
 // A backup of an unreplicated job from a file needs RULE_RESTORED_CODE for the last row. The
 // functions do no I/O. A replicated job uses them only for a directory that it takes over from one
 // server or from a restore, and then follows the same rule by server/deploy/older_file.c.
-#ifndef LEAT_SERVER_FILE_PRECEDENCE_H
-#define LEAT_SERVER_FILE_PRECEDENCE_H
+#ifndef LEAT_JOBS_DEPLOY_FILE_PRECEDENCE_H
+#define LEAT_JOBS_DEPLOY_FILE_PRECEDENCE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -191,7 +191,7 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
         explain_duplicates(p, v, why);
         return VERSION_REFUSED;
     }
-    // A shard without records must wait like the others, whose switch may be held or abandoned.
+    // A shard without records must wait like the others, whose switch may wait or be abandoned.
     // An automatic version never publishes its history.
     if ((plan_is_sharded(p) || p->is_automatic) && !v->lost && v->runs != 0 &&
         v->runs != p->version)

@@ -5,13 +5,13 @@
 //
 //   VERSION_NEW       no other version has run
 //   VERSION_GOES_ON   it goes on from its file at once
-//   VERSION_BESIDE    it follows the version that runs, muted, and then takes over (rebuild.h)
+//   VERSION_BESIDE    it follows the running version in shadow mode, then takes over (rebuild.h)
 //   VERSION_ANEW      it runs at once, from the start of its inputs, and publishes all that it
 //                     makes: the others have published nothing with other code, or the job says
 //                     rebuild = { outputs = "publish" }. The one before it answers meanwhile
 //   VERSION_REFUSED   it would publish again, and the file that tells how much is gone
-#ifndef LEAT_JOBS_JOB_VERSIONS_H
-#define LEAT_JOBS_JOB_VERSIONS_H
+#ifndef LEAT_JOBS_DEPLOY_JOB_VERSIONS_H
+#define LEAT_JOBS_DEPLOY_JOB_VERSIONS_H
 
 #include "runtime/plan/plan.h"
 

@@ -2,8 +2,8 @@
 //
 // Formats a preview as the text of `leat plan`, in the command or in a server. Control characters
 // from the job file are not escaped.
-#ifndef LEAT_JOBS_PREVIEW_PREVIEW_TEXT_H
-#define LEAT_JOBS_PREVIEW_PREVIEW_TEXT_H
+#ifndef LEAT_JOBS_DEPLOY_PREVIEW_TEXT_H
+#define LEAT_JOBS_DEPLOY_PREVIEW_TEXT_H
 
 #include "runtime/jobs/deploy/deploy_preview.h"
 

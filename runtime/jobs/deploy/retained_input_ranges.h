@@ -3,8 +3,8 @@
 // Determines which records a job's inputs still retain, since a rebuild can read only those.
 // Records are lost when retention or a client deletes them, when their topic is recreated, or when
 // outbox rows are deleted after reading.
-#ifndef LEAT_JOBS_RETAINED_INPUT_RANGES_H
-#define LEAT_JOBS_RETAINED_INPUT_RANGES_H
+#ifndef LEAT_JOBS_DEPLOY_RETAINED_INPUT_RANGES_H
+#define LEAT_JOBS_DEPLOY_RETAINED_INPUT_RANGES_H
 
 #include "projections/deploy/missing_state.h"
 #include "runtime/base/buf.h"

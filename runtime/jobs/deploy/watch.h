@@ -5,8 +5,8 @@
 // in place, or another one and rename it, over and over, and on any kind of file system.
 //
 // A change counts when two looks in a row see the same: half a file is not a job.
-#ifndef LEAT_JOBS_WATCH_H
-#define LEAT_JOBS_WATCH_H
+#ifndef LEAT_JOBS_DEPLOY_WATCH_H
+#define LEAT_JOBS_DEPLOY_WATCH_H
 
 #include "runtime/base/bytes.h"
 

@@ -4,7 +4,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
-#include "runtime/jobs/deploy/deployment.h"
+#include "runtime/jobs/deploy/deploy.h"
 #include "runtime/jobs/deploy/deploy_preview.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/server/deploy/shard_votes.h"
@@ -375,7 +375,7 @@ int automatic_accept(struct server *s, size_t i, const struct submission *how, s
     // An answer to a question before the build is none to those that the user has yet to see.
     bool accepts = how->accept && rebuild_is_active(j->rebuild) &&
                    (script_code_item(server_newest_plan(j)->code, CODE_ACCEPTED).n == 0 ||
-                    rebuild_is_held(j->rebuild) || abandoned->n > 0);
+                    rebuild_awaits_answer(j->rebuild) || abandoned->n > 0);
 
     pthread_rwlock_wrlock(&s->lock);
     buf_clear(abandoned);
@@ -389,12 +389,13 @@ static bool cannot_go_on(struct hosted_job *j, struct err *why)
         return false;
     }
     if (rebuild_has_stopped(j->rebuild)) {
-        struct hosted_job *resumable = rebuild_hold_resumable(j->rebuild);
+        struct hosted_job *resumable = rebuild_retain_resumable(j->rebuild);
 
         hosted_job_release(resumable);
         return resumable == NULL; // `leat inputs resume` may let it continue
     }
-    return rebuild_is_held(j->rebuild) && j->state == HOSTED_QUERIES_ONLY && j->instance != NULL;
+    return rebuild_awaits_answer(j->rebuild) && j->state == HOSTED_QUERIES_ONLY &&
+           j->instance != NULL;
 }
 
 static bool must_abandon(struct server *s, size_t i, struct err *why)
@@ -429,7 +430,7 @@ bool automatic_abandon(struct server *s, size_t i)
         return false;
     }
     struct submission how = {.code = buf_bytes(&code), .is_stored = true};
-    job->file_has_question = rebuild_is_held(j->rebuild) && !job->shards[shard].is_remote;
+    job->file_has_question = rebuild_awaits_answer(j->rebuild) && !job->shards[shard].is_remote;
     rebuild_write(j->rebuild, REBUILD_UNFINISHED, &outcome);
     int rc = failover_hosts(s, i) ? takeover_apply(job->shards[shard].replica, &how, &e)
                                   : server_ask_shard(s, i, &how, &e);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Deploys jobs with automatic versions. Each shard's owner decides what the code needs there
-// (jobs/deploy/deployment.h). All shards then get one stamp, with which the code is rolled out like
+// (jobs/deploy/deploy.h). All shards then get one stamp, with which the code is rolled out like
 // that of a numbered version. Deciding changes nothing, so a question leaves every shard as it was.
 //
 //   state      what runs      event                              next state

@@ -82,7 +82,7 @@ static bool is_due(const struct replicated_shard *shard)
                                 submission_file_has_changed(shard) || !shard->recorded);
 }
 
-// Tests whether `submitted`, which holds `code`, may differ from the job file only by damage.
+// Tests whether `submitted`, which has `code`, may differ from the job file only by damage.
 static bool is_suspect(const struct replicated_shard *shard, struct bytes code,
                        const struct hosted_job *j)
 {

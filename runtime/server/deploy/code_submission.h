@@ -30,8 +30,8 @@
 // condition), the 32-bit job version, and the code. The response has one byte for the outcome, an
 // error message with its 32-bit length, and the result. Format 2 adds the 32-bit revision that the
 // sender has seen before the code, and the shard's revision and a byte of flags before the result.
-#ifndef LEAT_SERVER_FAILOVER_CODE_SUBMISSION_H
-#define LEAT_SERVER_FAILOVER_CODE_SUBMISSION_H
+#ifndef LEAT_SERVER_DEPLOY_CODE_SUBMISSION_H
+#define LEAT_SERVER_DEPLOY_CODE_SUBMISSION_H
 
 #include "runtime/jobs/deploy/deployed_code.h"
 #include "runtime/server/server.h"

@@ -2,8 +2,8 @@
 //
 // What this process lacks to run the deployed code of a replicated shard: the address of a
 // database, or a secret of a sink. Such code loads, so the job would start here and then wait.
-#ifndef LEAT_SERVER_FAILOVER_CODE_VETTING_H
-#define LEAT_SERVER_FAILOVER_CODE_VETTING_H
+#ifndef LEAT_SERVER_DEPLOY_CODE_VETTING_H
+#define LEAT_SERVER_DEPLOY_CODE_VETTING_H
 
 #include "runtime/base/arena.h"
 #include "runtime/base/buf.h"

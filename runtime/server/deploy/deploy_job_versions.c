@@ -80,7 +80,7 @@ static bool replaces_at_once(const struct plan *p, const struct job_versions *v)
            start != VERSION_REFUSED;
 }
 
-// Tests whether the version must be held, but would replace the running one at once.
+// Tests whether --hold applies to the version, but it would replace the running one at once.
 static bool escapes_hold(const struct server *s, const struct plan *p, const struct job_versions *v,
                          const struct job_roles *roles)
 {
@@ -182,7 +182,7 @@ static struct hosted_job *predecessor(struct server *s, const struct hosted_job 
     server_discard(old);
     old = hosted_job_new_like(j);
     hosted_job_adopt(old, j);
-    hosted_job_stand_in(old, s->config.data_dir, version);
+    hosted_job_serve_queries_only(old, s->config.data_dir, version);
     return old;
 }
 

@@ -2,8 +2,8 @@
 //
 // Describes deployments as JSON, for the routes that reload and switch jobs, and for the owner that
 // applies another process's code. Each function appends fields to an open object.
-#ifndef LEAT_SERVER_DEPLOY_REPORT_H
-#define LEAT_SERVER_DEPLOY_REPORT_H
+#ifndef LEAT_SERVER_DEPLOY_DEPLOY_REPORT_H
+#define LEAT_SERVER_DEPLOY_DEPLOY_REPORT_H
 
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/server/server.h"

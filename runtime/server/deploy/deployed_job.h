@@ -16,8 +16,8 @@
 //
 // Rollouts of a job that is not replicated are for the main thread. Those of a replicated job wait
 // for other processes, so they are for any other thread, which holds failover's `submit_lock`.
-#ifndef LEAT_SERVER_DEPLOYED_JOB_H
-#define LEAT_SERVER_DEPLOYED_JOB_H
+#ifndef LEAT_SERVER_DEPLOY_DEPLOYED_JOB_H
+#define LEAT_SERVER_DEPLOY_DEPLOYED_JOB_H
 
 #include "runtime/server/deploy/code_submission.h"
 #include "runtime/server/deploy/shard_votes.h"

@@ -11,8 +11,8 @@
 // Only the owner writes the record, after the change that it describes. If it crashes in between,
 // the next start finds another digest, and counts the deployment then. Below the record's feature
 // level the revision stays 0. The functions are for the main thread.
-#ifndef LEAT_SERVER_DEPLOYMENT_RECORD_H
-#define LEAT_SERVER_DEPLOYMENT_RECORD_H
+#ifndef LEAT_SERVER_DEPLOY_DEPLOYMENT_RECORD_H
+#define LEAT_SERVER_DEPLOY_DEPLOYMENT_RECORD_H
 
 #include "runtime/server/deploy/deployed_job.h"
 

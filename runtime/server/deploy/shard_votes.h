@@ -30,8 +30,8 @@ struct shard_survey {
     bool is_lacking;   // another shard has abandoned its build, or has never got this code
     bool is_unknown;   // another shard has no owner that reports, so it may have switched
     int shard;         // a shard that has stopped or is lacking
-    // How long one of those two has held without a break. With replication, both can hold in
-    // passing: a rollout reaches the shards one by one, and a report may be 3 s old.
+    // How long one of those two has been true without a break. With replication, both can be true
+    // in passing: a rollout reaches the shards one by one, and a report may be 3 s old.
     int64_t deserted_ms;
 };
 

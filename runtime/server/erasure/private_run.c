@@ -59,7 +59,7 @@ static int await_job(struct private_run *r, const char *instance, struct err *e)
         if (!j->purging && rebuild_is_advancing(j->rebuild))
             continue;
         if (s.state == JOB_RUNNING && s.looked && s.lag == 0 && s.outbox_waiting == 0 &&
-            !j->purging && j->standin == NULL)
+            !j->purging && j->fallback == NULL)
             return 0;
         bool is_blocked =
             s.state != JOB_RUNNING || s.why[0] != 0 || s.hold.why[0] != 0 || problem[0] != 0;

@@ -29,7 +29,7 @@ static int inspect(struct server *s, void *arg, struct err *e)
     (void)s;
     if (check_running(j, e) != 0)
         return LEAT_ECLOSED;
-    if (j->standin != NULL)
+    if (j->fallback != NULL)
         return err_set(e, LEAT_EINVAL,
                        "an earlier version still answers queries: purge when version %d has "
                        "caught up",

@@ -26,12 +26,13 @@ static void test_each_report_leads_to_its_state(void **state)
         enum switchover_state end;
     } cases[] = {
         {{0}, SWITCHOVER_SWITCHING},
-        {{.needs_approval = true}, SWITCHOVER_HELD},
+        {{.needs_approval = true}, SWITCHOVER_AWAITS_ANSWER},
         {{.needs_approval = true, .accepted = true}, SWITCHOVER_SWITCHING},
         {{.blocked = true, .accepted = true}, SWITCHOVER_BUILDING},
-        {{.awaits_shards = true}, SWITCHOVER_WAITING},
-        {{.awaits_shards = true, .needs_approval = true}, SWITCHOVER_HELD},
-        {{.awaits_shards = true, .needs_approval = true, .accepted = true}, SWITCHOVER_WAITING},
+        {{.awaits_shards = true}, SWITCHOVER_AWAITS_SHARDS},
+        {{.awaits_shards = true, .needs_approval = true}, SWITCHOVER_AWAITS_ANSWER},
+        {{.awaits_shards = true, .needs_approval = true, .accepted = true},
+         SWITCHOVER_AWAITS_SHARDS},
         {{.follows = true, .needs_approval = true}, SWITCHOVER_SWITCHING},
         {{.follows = true, .blocked = true}, SWITCHOVER_BUILDING},
     };
@@ -48,7 +49,7 @@ static void test_each_report_leads_to_its_state(void **state)
                                                       : SWITCHOVER_DO_RESUME);
         assert_int_equal(h.state, cases[i].end);
         assert_int_equal(h.is_ready,
-                         h.state == SWITCHOVER_WAITING || h.state == SWITCHOVER_SWITCHING);
+                         h.state == SWITCHOVER_AWAITS_SHARDS || h.state == SWITCHOVER_SWITCHING);
     }
 }
 
@@ -68,12 +69,12 @@ static void test_a_report_that_has_begun_outlasts_the_timeout(void **state)
 
 static void test_an_accepted_switch_needs_a_new_report(void **state)
 {
-    struct switchover h = {.state = SWITCHOVER_HELD};
+    struct switchover h = {.state = SWITCHOVER_AWAITS_ANSWER};
     struct switchover_facts f = {.catch_ups = 9, .needs_approval = true};
 
     (void)state;
     assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
-    assert_int_equal(h.state, SWITCHOVER_HELD);
+    assert_int_equal(h.state, SWITCHOVER_AWAITS_ANSWER);
     f.accepted = true;
     assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
     given_catching_up(&h, &f);
@@ -129,7 +130,7 @@ static enum switchover_do when_attempted(struct switchover *h, struct switchover
 
 static void test_a_waiting_shard_is_compared_again_and_follows_when_held(void **state)
 {
-    struct switchover h = {.state = SWITCHOVER_WAITING, .is_ready = true, .until_ms = 1};
+    struct switchover h = {.state = SWITCHOVER_AWAITS_SHARDS, .is_ready = true, .until_ms = 1};
     struct switchover_facts f = {.awaits_shards = true, .has_new_errors = true};
 
     (void)state;
@@ -161,7 +162,7 @@ static void test_each_vote_leads_to_its_stance(void **state)
         {{VOTE_RUNS, 2, shard_switch_id(2, 9), 0}, STANCE_READY, false},
         {{VOTE_RUNS, 2, id, 0}, STANCE_SWITCHED, false},
         {{VOTE_BUILDS, 2, id, STANCE_READY}, STANCE_READY, false},
-        {{VOTE_BUILDS, 2, id, STANCE_HELD}, STANCE_HELD, true},
+        {{VOTE_BUILDS, 2, id, STANCE_AWAITS_ANSWER}, STANCE_AWAITS_ANSWER, true},
         {{VOTE_BUILDS, 2, shard_switch_id(2, 9), STANCE_READY}, STANCE_LACKING, true},
         {{VOTE_BUILDS, 3, shard_switch_id(3, 7), STANCE_READY}, STANCE_LACKING, true},
     };

@@ -13,8 +13,8 @@
 //   - outputs are dropped, except those of backfill_firings.h
 //   - no record is blocked, and one that fails does not stop the job
 //   - records that wait for a retry are retried once at the end
-#ifndef LEAT_JOBS_REBUILD_BACKFILL_H
-#define LEAT_JOBS_REBUILD_BACKFILL_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_BACKFILL_H
+#define LEAT_JOBS_DEPLOY_REBUILD_BACKFILL_H
 
 #include "projections/deploy/version_lineage.h"
 #include "runtime/engine/job.h"

@@ -120,7 +120,7 @@ static void add_own_input(const struct handover *h, const struct handover_findin
 static void name_pending_outputs(const struct plan *p, const struct pending_report *r,
                                  struct buf *names)
 {
-    static const enum pending_fate risks[] = {FATE_MUTED, FATE_LOST, FATE_UNCERTAIN};
+    static const enum pending_fate risks[] = {FATE_SUPPRESSED, FATE_LOST, FATE_UNCERTAIN};
 
     for (size_t i = 0; p != NULL && i < ARRAY_LEN(risks); i++)
         for (int k = 0; k < r->n_examples[risks[i]]; k++)
@@ -154,7 +154,7 @@ static void add_pending(const struct handover *h, const struct pending_report *r
     buf_deinit(&names);
 }
 
-// Appends the findings that hold a switch only under RULE_CHANGE_CHECKS.
+// Appends the findings that are objections only under RULE_CHANGE_CHECKS.
 static void add_risks(const struct handover *h, const struct handover_findings *f,
                       struct diagnostics *out)
 {
@@ -195,15 +195,15 @@ static void add_risks(const struct handover *h, const struct handover_findings *
 }
 
 // A new version is built again instead (rebuild.c), so this concerns one that has run before.
-static void add_unamended(const struct handover *h, const struct handover_findings *f,
-                          struct diagnostics *out)
+static void add_missed_actions(const struct handover *h, const struct handover_findings *f,
+                               struct diagnostics *out)
 {
-    if (f->report->unamended > 0)
+    if (f->report->missed_actions > 0)
         warn_in(CODE("switch-over-parked"), out,
                 "it has processed %lld record%s that a user has since skipped or edited in "
                 "%s, and its results keep the originals (to apply those actions, %s "
                 "instead)",
-                COUNTED(f->report->unamended), old_name(h).text,
+                COUNTED(f->report->missed_actions), old_name(h).text,
                 h->plan->is_automatic ? "deploy its file" : "save its code as a new version");
     if (f->report->unmet_actions > 0)
         warn_in(CODE("switch-parked-in-part"), out,
@@ -295,7 +295,7 @@ void handover_objections(const struct handover *h, const struct handover_finding
         warn_in(CODE("switch-newly-parked"), out,
                 "it has parked %lld record%s that %s has not (%s)", parked, parked == 1 ? "" : "s",
                 old_name(h).text, f->report->first_parked);
-    add_unamended(h, f, risks);
+    add_missed_actions(h, f, risks);
     if (f->status->compacted_why[0] != 0)
         warn_in(CODE("switch-input-lost"), out, "%s", f->status->compacted_why);
     if (h->back && f->status->lost_columns[0] != 0)

@@ -3,8 +3,8 @@
 // Decides whether one version of a job may take over from another, and performs that handover. It
 // needs only the two job databases, so a server (rebuild.h) and `leat test` run the same code.
 // Both versions must be halted at the same offsets.
-#ifndef LEAT_JOBS_REBUILD_HANDOVER_H
-#define LEAT_JOBS_REBUILD_HANDOVER_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_HANDOVER_H
+#define LEAT_JOBS_DEPLOY_REBUILD_HANDOVER_H
 
 #include "runtime/jobs/deploy/job_versions.h"
 #include "runtime/jobs/deploy/rebuild/output_handover.h"
@@ -30,7 +30,7 @@ struct handover {
 
 // What was found while the new version caught up.
 struct handover_findings {
-    bool hold; // the user has asked to hold the switchover
+    bool hold; // the user has given --hold
     const struct switch_report *report;
     const struct job_status *status; // of the new version
     const char *own_input;           // as from table_diff_own_input, or NULL

@@ -3,10 +3,10 @@
 // Finds the tables and state that a new job version cannot recompute, because input records have
 // been deleted or lie before from = "latest", and tells which could be copied from the old version
 // instead. Before the rebuild, the answer is predicted from the inputs. Afterwards it is read from
-// both databases.
+// both databases, each of which records where it began to read.
 // It also names the results of any version that lack records of its topics or outboxes.
-#ifndef LEAT_JOBS_REBUILD_INPUT_GAPS_H
-#define LEAT_JOBS_REBUILD_INPUT_GAPS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_INPUT_GAPS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_INPUT_GAPS_H
 
 #include "projections/deploy/missing_state.h"
 #include "runtime/base/buf.h"

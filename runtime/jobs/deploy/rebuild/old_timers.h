@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What the code of the old version says about its timers. It outlives the old plan.
-#ifndef LEAT_JOBS_REBUILD_OLD_TIMERS_H
-#define LEAT_JOBS_REBUILD_OLD_TIMERS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OLD_TIMERS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OLD_TIMERS_H
 
 #include "runtime/plan/plan.h"
 

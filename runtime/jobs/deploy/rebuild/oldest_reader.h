@@ -16,8 +16,8 @@
 // The line is written before a state migration copies the running version's database. The running
 // version reads its own offset before the limit. So whatever it removes without having seen the
 // line lies below the offsets of that copy.
-#ifndef LEAT_JOBS_REBUILD_OLDEST_READER_H
-#define LEAT_JOBS_REBUILD_OLDEST_READER_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OLDEST_READER_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OLDEST_READER_H
 
 #include "runtime/base/err.h"
 #include "runtime/base/uuid.h"

@@ -204,7 +204,7 @@ static bool is_replaced(const struct matching *m, int old)
     return true;
 }
 
-static bool rule_holds(const struct matching *m, unsigned rule, int old, int new)
+static bool rule_applies(const struct matching *m, unsigned rule, int old, int new)
 {
     if (m->old[old].partner >= 0 || m->new[new].partner >= 0 ||
         ((m->likeness[old * m->is->n_nodes + new] | LIKE_PLACE | LIKE_REPLACED) & rule) != rule ||
@@ -220,10 +220,10 @@ static bool rule_holds(const struct matching *m, unsigned rule, int old, int new
 static bool has_rival(const struct matching *m, unsigned rule, int old, int new)
 {
     for (int i = 0; i < m->was->n_nodes; i++)
-        if (i != old && rule_holds(m, rule, i, new))
+        if (i != old && rule_applies(m, rule, i, new))
             return true;
     for (int i = 0; i < m->is->n_nodes; i++)
-        if (i != new && rule_holds(m, rule, old, i))
+        if (i != new && rule_applies(m, rule, old, i))
             return true;
     return false;
 }
@@ -235,7 +235,7 @@ static bool apply_rule(struct matching *m, unsigned rule)
 
     for (int old = 0; old < m->was->n_nodes; old++)
         for (int new = 0; new < m->is->n_nodes; new++)
-            if (rule_holds(m, rule, old, new) &&
+            if (rule_applies(m, rule, old, new) &&
                 ((rule & LIKE_MEANING) != 0 || !has_rival(m, rule, old, new))) {
                 m->old[old].partner = new;
                 m->new[new].partner = old;

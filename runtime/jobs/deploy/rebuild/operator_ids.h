@@ -22,8 +22,8 @@
 // rules pair edited operators. They need a source in common, and a clear match: the only candidate,
 // or the only one that follows the same operator. A sort must keep its outputs
 // (operator_successors.h). An operator without a match gets an id that neither plan uses.
-#ifndef LEAT_JOBS_REBUILD_OPERATOR_IDS_H
-#define LEAT_JOBS_REBUILD_OPERATOR_IDS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OPERATOR_IDS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OPERATOR_IDS_H
 
 #include "projections/deploy/sketch.h"
 #include "runtime/base/buf.h"

@@ -10,9 +10,9 @@
 //   4. the only such operator in each version
 //
 // Only outputs that both versions have are compared. A sort is matched by the first two rules only:
-// if it leads to other outputs, it holds records that some of them have had, or lacks some.
-#ifndef LEAT_JOBS_REBUILD_OPERATOR_SUCCESSORS_H
-#define LEAT_JOBS_REBUILD_OPERATOR_SUCCESSORS_H
+// if it leads to other outputs, it buffers records that some of them have had, or lacks some.
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OPERATOR_SUCCESSORS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OPERATOR_SUCCESSORS_H
 
 #include "projections/deploy/version_lineage.h"
 

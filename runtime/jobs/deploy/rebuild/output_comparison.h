@@ -14,8 +14,8 @@
 // Two things are not compared: outputs older than the first record that retention or compaction has
 // left in a partition, and topics whose records depend on the clock or on commit boundaries.
 // A topic that the old version does not write has no differences, and its outputs are not counted.
-#ifndef LEAT_JOBS_REBUILD_OUTPUT_COMPARISON_H
-#define LEAT_JOBS_REBUILD_OUTPUT_COMPARISON_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
 
 #include "runtime/engine/output/outputs.h"
 

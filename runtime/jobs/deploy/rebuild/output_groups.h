@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The groups of the sort-merge difference in output_handover.c, which alone includes this file.
-#ifndef LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
-#define LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_GROUPS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_GROUPS_H
 
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/deploy/corrections.h"

@@ -5,8 +5,8 @@
 // This is a snapshot differential in the space of outputs: the old code lists its outputs from its
 // database, the new code lists its own, and the difference by destination and key is queued in the
 // new version's database (engine/deploy/corrections.h). So it does not matter what has changed.
-#ifndef LEAT_JOBS_REBUILD_OUTPUT_HANDOVER_H
-#define LEAT_JOBS_REBUILD_OUTPUT_HANDOVER_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_HANDOVER_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_HANDOVER_H
 
 #include "projections/jobfile.h"
 

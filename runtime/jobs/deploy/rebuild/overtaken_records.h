@@ -2,17 +2,17 @@
 //
 // Finds the records that the old version has parked, and that later records have overtaken there.
 //
-// Such a record locks nothing, so the new version processes it in its place, and owes its outputs
-// (shadow_host.h). The outputs of the later records count as published. At an operator whose result
-// depends on the order, however, the two versions may give one effect to different records. It is
-// then published twice, as after a dedupe, or never, like the pair that a later record completes in
-// a join.
+// Such a record locks nothing, so the new version processes it in its place, and keeps its outputs
+// as unpublished (shadow_host.h). The outputs of the later records count as published. At an
+// operator whose result depends on the order, however, the two versions may give one effect to
+// different records. It is then published twice, as after a dedupe, or never, like the pair that a
+// later record completes in a join.
 //
 // A record that could not be decoded has no keys in the old version, so they are observed in the
 // new one. Its database keeps two kinds of numbers until the switchover: for a key of an operator,
 // the parked record that has used it last, and for such a record, the next user of its key.
-#ifndef LEAT_JOBS_REBUILD_OVERTAKEN_RECORDS_H
-#define LEAT_JOBS_REBUILD_OVERTAKEN_RECORDS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_OVERTAKEN_RECORDS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_OVERTAKEN_RECORDS_H
 
 #include "projections/deploy/table_diff.h"
 #include "runtime/engine/deploy/primary_version_position.h"

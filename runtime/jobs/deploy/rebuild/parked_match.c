@@ -52,7 +52,7 @@ static bool is_unpublished(const struct primary_parked *p, enum already_publishe
            !fail_switch("follow_no_debts");
 }
 
-bool parked_match_owes_outputs(const struct parked_match *m, struct bytes position)
+bool parked_match_is_unprocessed(const struct parked_match *m, struct bytes position)
 {
     const struct primary_parked *p = hashmap_get(&m->old->parked, position);
 
@@ -61,7 +61,7 @@ bool parked_match_owes_outputs(const struct parked_match *m, struct bytes positi
     return p != NULL;
 }
 
-bool parked_match_owes_letter(struct parked_match *m, const struct outbox_row *letter)
+bool parked_match_lacks_letter(struct parked_match *m, const struct outbox_row *letter)
 {
     struct parked_row derived = {.offset = -1, .time = letter->time, .key = letter->key};
     const struct primary_parked *p = hashmap_get(&m->old->parked, letter->cause);
@@ -202,7 +202,7 @@ static int count_missed(void *arg, const struct inherited_action *a)
     if (!primary_subject_parse(a->subject, &r))
         return 0;
     if (a->is_late && lineage_owner(l, arena_printf(l->arena, "%.*s", BYTES_FMT(r.entry))) >= 0)
-        x->report->unamended++;
+        x->report->missed_actions++;
     else if (a->is_expected && (a->is_late || !x->of->old->is_continued))
         x->report->unmet_actions++;
     return 0;

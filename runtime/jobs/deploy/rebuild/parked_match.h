@@ -5,13 +5,13 @@
 //
 //   parked in the old version   in the new version    at the switchover
 //   at any entry                at the same entry     it stays parked; a kept one is retried
-//   at its source               not, or further on    its outputs so far are owed
+//   at its source               not, or further on    its outputs so far are unpublished
 //   inside the job              not at that entry     an objection, if it leads to an output
 //   not                         at any entry          an objection
 //
 // A row of the new version is marked with what has been published for it (NUMBER_PUBLISHED).
-#ifndef LEAT_JOBS_REBUILD_PARKED_MATCH_H
-#define LEAT_JOBS_REBUILD_PARKED_MATCH_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_PARKED_MATCH_H
+#define LEAT_JOBS_DEPLOY_REBUILD_PARKED_MATCH_H
 
 #include "projections/deploy/version_lineage.h"
 #include "runtime/engine/deploy/primary_version_position.h"
@@ -31,9 +31,9 @@ void parked_match_deinit(struct parked_match *m);
 
 // Tests whether the old version has the input record at this position parked at its source, and
 // has yet to publish its outputs.
-bool parked_match_owes_outputs(const struct parked_match *m, struct bytes position);
+bool parked_match_is_unprocessed(const struct parked_match *m, struct bytes position);
 // Tests whether the old version has the record of this dead letter parked without one.
-bool parked_match_owes_letter(struct parked_match *m, const struct outbox_row *letter);
+bool parked_match_lacks_letter(struct parked_match *m, const struct outbox_row *letter);
 // Marks the new version's rows, and fills the report's fields about parked records. Both versions
 // must be halted, and the store needs an open transaction.
 int parked_match_report(struct parked_match *m, struct store *s, struct switch_report *out,

@@ -11,7 +11,7 @@
 #include "runtime/jobs/deploy/backfill_firings.h"
 #include "runtime/jobs/deploy/rebuild/operator_successors.h"
 #include "runtime/jobs/deploy/rebuild/old_timers.h"
-#include "runtime/jobs/deploy/rebuild/pending_horizons.h"
+#include "runtime/jobs/deploy/rebuild/firing_bounds.h"
 #include "runtime/jobs/deploy/rebuild/pending_splits.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/fn_facts.h"
@@ -19,30 +19,30 @@
 
 enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that start a match
 
-// An operator that can have pending items, and leads to an output in either version.
-struct subject {
+// An operator in both versions. It can have pending items, and leads to an output in either.
+struct op_pair {
     const char *old_id, *id; // the second is its id in the new plan, if it is there
-    struct horizons horizons;
+    struct firing_bounds bounds;
     struct splits splits;
     int node;              // in the new plan; -1: it is gone
     bool has_changed;      // so the versions may disagree even without parked records
     bool is_certain;       // an item that only the new version has cannot be ahead of the old one
     bool reads_clock;      // it or an operator upstream of it may read the wall clock
     bool may_repeat;       // in either version, a timer may set itself again
-    bool has_settled;      // an item of it is published or muted
-    bool gains_muted;      // a timer or record of it is muted that was not before
+    bool has_settled;      // an item of it is published or suppressed
+    bool gains_suppressed; // a timer or record of it is suppressed that was not before
     bool is_ahead;         // the new code has emitted an item of it that the old version still has
-    bool had_muted;        // the old version has muted items of it
+    bool had_suppressed;   // the old version has suppressed items of it
     bool may_drop_firings; // a backfill has run it without keeping its outputs
-    int64_t n_muted;
+    int64_t n_suppressed;
 };
 
 struct pending_handover {
     struct pending_handover_config config;
     struct pending_table *table;
     struct arena arena;
-    struct subject *subjects;
-    size_t n_subjects, cap_subjects;
+    struct op_pair *pairs;
+    size_t n_pairs, cap_pairs;
     struct old_timers old_timers;
     bool *watched;   // by node
     int64_t n_added; // the rows that may have been added since the last match
@@ -62,7 +62,7 @@ void pending_handover_free(struct pending_handover *h)
     pending_table_free(h->table);
     arena_deinit(&h->arena);
     buf_deinit(&h->scratch);
-    heap_free(h->subjects);
+    heap_free(h->pairs);
     old_timers_deinit(&h->old_timers);
     heap_free(h);
 }
@@ -109,8 +109,8 @@ static bool may_read_clock(const struct pending_handover *h, int node, struct ar
     return found;
 }
 
-// Notes what can make the times of a subject's timers differ, other than their offsets.
-static void examine_timers(struct pending_handover *h, struct subject *s)
+// Notes what can make the times of an operator's timers differ, other than their offsets.
+static void examine_timers(struct pending_handover *h, struct op_pair *s)
 {
     if (s->node < 0 || !plan_node_has(&h->config.plan->nodes[s->node], TRAIT_TIMERS))
         return;
@@ -127,7 +127,7 @@ static void watch_from(struct pending_handover *h, int node)
     struct arena a = {0};
     const bool *downstream = sketch_downstream(&h->config.changes->lineage.is, node, &a);
 
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+    for (const struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++)
         if (s->node >= 0 && downstream[s->node])
             h->watched[s->node] = true;
     arena_deinit(&a);
@@ -135,9 +135,9 @@ static void watch_from(struct pending_handover *h, int node)
 
 void pending_handover_watch_all(struct pending_handover *h)
 {
-    for (size_t i = 0; i < h->n_subjects; i++)
-        if (h->subjects[i].node >= 0)
-            h->watched[h->subjects[i].node] = true;
+    for (size_t i = 0; i < h->n_pairs; i++)
+        if (h->pairs[i].node >= 0)
+            h->watched[h->pairs[i].node] = true;
 }
 
 const bool *pending_handover_watched(const struct pending_handover *h)
@@ -145,12 +145,12 @@ const bool *pending_handover_watched(const struct pending_handover *h)
     return h->watched;
 }
 
-static void add_subject(struct pending_handover *h, struct horizons z)
+static void add_pair(struct pending_handover *h, struct firing_bounds z)
 {
     const struct lineage *l = &h->config.changes->lineage;
-    struct subject s = {.old_id = z.was.node >= 0 ? z.was.stored.id : "",
+    struct op_pair s = {.old_id = z.was.node >= 0 ? z.was.stored.id : "",
                         .id = z.is.stored.id,
-                        .horizons = z,
+                        .bounds = z,
                         .node = z.is.node};
 
     if (s.node < 0)
@@ -160,65 +160,65 @@ static void add_subject(struct pending_handover *h, struct horizons z)
     s.has_changed = s.node < 0 || z.was.node < 0 || h->config.changes->may_differ[s.node];
     s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
                    !waits_upstream(h, s.node, &h->arena) &&
-                   horizons_mute_exactly(l, s.node, &h->arena);
+                   firing_bounds_suppress_exactly(l, s.node, &h->arena);
     s.may_drop_firings =
         h->config.is_migrated && (s.node < 0 || !backfill_keeps_firings(l, s.node));
     examine_timers(h, &s);
-    ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
+    ARRAY_PUSH(h->pairs, h->n_pairs, h->cap_pairs, s);
 }
 
 // Adds a new buffer on the way to an old output, where the old version has passed its records on.
 static void add_new_buffer(struct pending_handover *h, int node)
 {
     const struct lineage *l = &h->config.changes->lineage;
-    struct horizons z = horizons_of(l, -1, node, &h->arena);
+    struct firing_bounds z = firing_bounds_of(l, -1, node, &h->arena);
 
-    if (!horizon_side_is_buffer(&z.is) ||
+    if (!operator_side_is_buffer(&z.is) ||
         sketch_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
         return;
     const bool *downstream = sketch_downstream(&l->is, node, &h->arena);
 
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++)
         if (s->node >= 0 && downstream[s->node])
-            s->horizons.follows_added_buffer = true;
-    add_subject(h, z);
+            s->bounds.follows_added_buffer = true;
+    add_pair(h, z);
 }
 
 static bool follows_removed_buffer(struct pending_handover *h, int old_node)
 {
     const struct sketch *was = &h->config.changes->lineage.was;
 
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
-        if (s->node < 0 && horizon_side_is_buffer(&s->horizons.was) &&
-            sketch_downstream(was, s->horizons.was.node, &h->arena)[old_node])
+    for (const struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++)
+        if (s->node < 0 && operator_side_is_buffer(&s->bounds.was) &&
+            sketch_downstream(was, s->bounds.was.node, &h->arena)[old_node])
             return true;
     return false;
 }
 
-static void add_subjects(struct pending_handover *h)
+static void add_pairs(struct pending_handover *h)
 {
     const struct lineage *l = &h->config.changes->lineage;
     const int *successors = operator_successors(l, &h->arena);
     bool *is_successor = arena_zalloc(&h->arena, (size_t)l->is.n_nodes + 1);
 
     for (int i = 0; i < l->was.n_nodes; i++) {
-        struct horizons z = horizons_of(l, i, successors[i], &h->arena);
+        struct firing_bounds z = firing_bounds_of(l, i, successors[i], &h->arena);
 
         z.follows_removed_buffer = follows_removed_buffer(h, i);
         if (z.is.node >= 0)
             is_successor[z.is.node] = true;
-        if (z.was.stored.holds != HOLDS_NOTHING &&
+        if (z.was.stored.items != ITEMS_NONE &&
             (leads_to_output(&l->was, i, &h->arena) ||
              (z.is.node >= 0 && leads_to_output(&l->is, z.is.node, &h->arena))))
-            add_subject(h, z);
+            add_pair(h, z);
     }
     for (int i = 0; i < l->is.n_nodes; i++)
         if (!is_successor[i])
             add_new_buffer(h, i);
 }
 
-// Returns 1 if the operator has muted items in that database, and otherwise 0.
-static int has_muted(const char *id, struct db *db, struct err *e)
+// Returns 1 if the operator has suppressed items in that database, and otherwise 0.
+static int has_suppressed(const char *id, struct db *db, struct err *e)
 {
     struct stored_state_reader r = stored_state_reader_of(db);
     int64_t count;
@@ -235,13 +235,13 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
     h->table = pending_table_new(c->store);
     h->watched = arena_zalloc(&h->arena, (size_t)c->plan->n_nodes + 1);
     if (!fail_switch("switch_no_pending")) // negative control: nothing is handed over
-        add_subjects(h);
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++) {
+        add_pairs(h);
+    for (const struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs && rc >= 0; s++) {
         if (s->node < 0)
             continue;
-        rc = s->has_changed ? 1 : has_muted(s->old_id, c->old_db, e);
-        if (rc == 0) // a rollback must not lose what this version has muted
-            rc = has_muted(s->id, pending_table_db(h->table), e);
+        rc = s->has_changed ? 1 : has_suppressed(s->old_id, c->old_db, e);
+        if (rc == 0) // a rollback must not lose what this version has suppressed
+            rc = has_suppressed(s->id, pending_table_db(h->table), e);
         if (rc == 0)
             rc = pending_table_has(h->table, s->id, e);
         if (rc == 1)
@@ -267,10 +267,10 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log, s
             h->n_added++;
             rc = pending_table_fire(h->table, op, &x->item, parent, &x->firing, e);
         } else if (x->what != PENDING_RETURNED) {
-            bool is_debt = h->config.is_unprocessed(h->config.arg, x->cause);
+            bool is_unprocessed = h->config.is_unprocessed(h->config.arg, x->cause);
 
             rc = pending_table_change(h->table, op, &x->item, parent,
-                                      is_debt ? x->cause : BYTES_NULL, e);
+                                      is_unprocessed ? x->cause : BYTES_NULL, e);
         }
     }
     return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, NUMBER(LAST_FIRING), last, e);
@@ -285,7 +285,7 @@ bool pending_handover_wants_match(const struct pending_handover *h)
 
 struct listing {
     struct pending_handover *h;
-    struct subject *subject;
+    struct op_pair *pair;
     struct stored_state_reader reader;
     bool halted, is_old;
     struct err *err;
@@ -294,10 +294,10 @@ struct listing {
 // Tests whether an unmatched record has been emitted. Its row may remain, without any sign of that.
 static bool has_expired(struct listing *l, const struct pending_item *x)
 {
-    const struct horizons *z = &l->subject->horizons;
+    const struct firing_bounds *z = &l->pair->bounds;
     int lane = pending_lane(x);
 
-    return x->at <= z->was.horizon[lane] && x->at > z->old_muted_until[lane];
+    return x->at <= z->was.fired_until[lane] && x->at > z->old_suppressed_until[lane];
 }
 
 // Keeps a record that the old version has paired from being published as unmatched.
@@ -305,20 +305,21 @@ static int put_matched(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
 
-    return pending_table_put_old(l->h->table, l->subject->id, x, ITEM_PAIRED,
-                                 l->halted && l->subject->node >= 0, l->err);
+    return pending_table_put_old(l->h->table, l->pair->id, x, ITEM_PAIRED,
+                                 l->halted && l->pair->node >= 0, l->err);
 }
 
 static int put_old(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
-    const char *op = l->subject->id, *old_op = l->subject->old_id;
+    const char *op = l->pair->id, *old_op = l->pair->old_id;
     int64_t unused;
     int rc = 0;
 
     if (x->kind > PENDING_RECORD)
-        rc = horizons_old_mutes(&l->subject->horizons, &l->reader.state, x, &l->h->scratch, l->err);
-    if (rc == 0 && x->kind != PENDING_WINDOW && l->subject->had_muted)
+        rc = firing_bounds_old_suppresses(&l->pair->bounds, &l->reader.state, x, &l->h->scratch,
+                                          l->err);
+    if (rc == 0 && x->kind != PENDING_WINDOW && l->pair->had_suppressed)
         rc = l->reader.state.number_get(
             &l->reader.state, pending_number(NUMBER_SUPPRESSED_ITEM, old_op, x, &l->h->scratch),
             &unused, l->err);
@@ -326,26 +327,26 @@ static int put_old(void *arg, const struct pending_item *x)
         return 0;
     l->h->n_old++;
     if (rc == 0)
-        rc = splits_put_parts(&l->subject->horizons, l->h->table, x, l->err);
+        rc = splits_put_parts(&l->pair->bounds, l->h->table, x, l->err);
     if (rc < 0)
         return rc;
-    return pending_table_put_old(l->h->table, op, x, rc == 1 ? ITEM_MUTED : ITEM_PENDING, l->halted,
-                                 l->err);
+    return pending_table_put_old(l->h->table, op, x, rc == 1 ? ITEM_SUPPRESSED : ITEM_PENDING,
+                                 l->halted, l->err);
 }
 
 static int put_new(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
 
-    if (x->kind == PENDING_UNMATCHED && x->at <= l->subject->horizons.is.horizon[pending_lane(x)])
+    if (x->kind == PENDING_UNMATCHED && x->at <= l->pair->bounds.is.fired_until[pending_lane(x)])
         return 0;
-    int rc = x->kind == PENDING_WINDOW && l->subject->horizons.was.follows_parked
-                 ? pending_is_parked_window(l->h->config.old_db, l->subject->old_id, x, l->err)
+    int rc = x->kind == PENDING_WINDOW && l->pair->bounds.was.follows_parked
+                 ? pending_is_parked_window(l->h->config.old_db, l->pair->old_id, x, l->err)
                  : 0;
 
     if (rc == 1) // it has closed in the old version, but has had no effect
-        rc = pending_table_put_old(l->h->table, l->subject->id, x, ITEM_PENDING, true, l->err);
-    return rc < 0 ? rc : pending_table_put_new(l->h->table, l->subject->id, x, l->err);
+        rc = pending_table_put_old(l->h->table, l->pair->id, x, ITEM_PENDING, true, l->err);
+    return rc < 0 ? rc : pending_table_put_new(l->h->table, l->pair->id, x, l->err);
 }
 
 static int put_state(void *arg, struct bytes key, struct bytes state, bool has_timers)
@@ -356,25 +357,25 @@ static int put_state(void *arg, struct bytes key, struct bytes state, bool has_t
     if (l->is_old && !has_timers)
         return 0;
     struct state_digest d =
-        splits_digest(&l->subject->horizons, h->config.plan, &h->old_timers, state, &h->scratch);
+        splits_digest(&l->pair->bounds, h->config.plan, &h->old_timers, state, &h->scratch);
 
-    return pending_table_put_state(h->table, l->subject->id, key, d, l->is_old, l->err);
+    return pending_table_put_state(h->table, l->pair->id, key, d, l->is_old, l->err);
 }
 
 // A timer whose function has failed is still pending, as a parked record.
 static int list(struct listing *l, struct db *db, const struct stored_operator *op,
                 struct pending_visitor v)
 {
-    const struct subject *s = l->subject;
+    const struct op_pair *s = l->pair;
 
     l->reader = stored_state_reader_of(db);
     l->is_old = db == l->h->config.old_db;
     if (l->halted && s->node >= 0 && l->h->config.changes->may_differ[s->node] &&
-        splits_need_states(&s->horizons, l->h->config.plan))
+        splits_need_states(&s->bounds, l->h->config.plan))
         v.state = put_state;
     int rc = pending_list(&l->reader.state, op, v, l->err);
 
-    return rc != 0 || op->holds != HOLDS_TIMERS
+    return rc != 0 || op->items != ITEMS_TIMERS
                ? rc
                : pending_parked_timers(db, op->id, v.each, l, l->err);
 }
@@ -382,20 +383,20 @@ static int list(struct listing *l, struct db *db, const struct stored_operator *
 static int list_both(struct listing *l)
 {
     struct db *old = l->h->config.old_db, *own = pending_table_db(l->h->table);
-    struct horizons *z = &l->subject->horizons;
+    struct firing_bounds *z = &l->pair->bounds;
     int rc = db_begin(old, l->err);
 
     if (rc == 0)
-        rc = horizons_read(z, old, own, *l->h->config.old_now, l->err);
+        rc = firing_bounds_read(z, old, own, *l->h->config.old_now, l->err);
     if (rc == 0)
-        rc = has_muted(l->subject->old_id, old, l->err);
-    l->subject->had_muted = rc == 1;
+        rc = has_suppressed(l->pair->old_id, old, l->err);
+    l->pair->had_suppressed = rc == 1;
     if (rc >= 0)
         rc = list(l, old, &z->was.stored, (struct pending_visitor){put_old, l, put_matched, NULL});
     db_rollback(old);
     if (rc == 0)
-        rc = horizons_put_unreached(z, l->h->table, l->halted, l->err);
-    if (rc != 0 || !l->halted || l->subject->node < 0)
+        rc = firing_bounds_put_unreached(z, l->h->table, l->halted, l->err);
+    if (rc != 0 || !l->halted || l->pair->node < 0)
         return rc;
     return list(l, own, &z->is.stored, (struct pending_visitor){.each = put_new, .arg = l});
 }
@@ -406,7 +407,7 @@ struct parked_listing {
 };
 
 // An entry that the new plan lacks may have led to any operator.
-static void note_parked(void *arg, const char *entry, int64_t n_spent)
+static void note_parked(void *arg, const char *entry, int64_t n_published)
 {
     const struct parked_listing *x = arg;
     const struct lineage *l = &x->h->config.changes->lineage;
@@ -416,35 +417,35 @@ static void note_parked(void *arg, const char *entry, int64_t n_spent)
     if (node >= 0)
         reached[node] = true;
     lineage_spread(l, reached);
-    for (struct subject *s = x->h->subjects; s < x->h->subjects + x->h->n_subjects; s++) {
-        struct horizon_side *side = x->is_old ? &s->horizons.was : &s->horizons.is;
+    for (struct op_pair *s = x->h->pairs; s < x->h->pairs + x->h->n_pairs; s++) {
+        struct operator_side *side = x->is_old ? &s->bounds.was : &s->bounds.is;
 
         if (s->node >= 0 && l->plan->nodes[s->node].traits.waits != NULL &&
             (node < 0 || reached[s->node])) {
             side->follows_parked = true;
-            side->n_spent += n_spent;
+            side->n_published += n_published;
         }
     }
     heap_free(reached);
 }
 
-// Finds the subjects that follow parked records, and reads their horizons, watched or not.
+// Finds the operators that follow parked records, and reads their firing bounds, watched or not.
 static int find_parked(struct pending_handover *h, struct err *e)
 {
     struct db *old = h->config.old_db, *own = pending_table_db(h->table);
     int rc = db_begin(old, e);
 
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
-        s->horizons.was.follows_parked = s->horizons.is.follows_parked = false;
-        s->horizons.was.n_spent = s->horizons.is.n_spent = 0;
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++) {
+        s->bounds.was.follows_parked = s->bounds.is.follows_parked = false;
+        s->bounds.was.n_published = s->bounds.is.n_published = 0;
     }
     if (rc == 0)
         rc = pending_parked_entries(old, note_parked, &(struct parked_listing){h, true}, e);
     if (rc == 0)
         rc = pending_parked_entries(own, note_parked, &(struct parked_listing){h, false}, e);
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
-        if (s->horizons.is.follows_parked)
-            rc = horizons_read(&s->horizons, old, own, *h->config.old_now, e);
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs && rc == 0; s++)
+        if (s->bounds.is.follows_parked)
+            rc = firing_bounds_read(&s->bounds, old, own, *h->config.old_now, e);
     db_rollback(old);
     return rc;
 }
@@ -453,19 +454,19 @@ int pending_handover_match(struct pending_handover *h, bool halted, struct err *
 {
     int rc = pending_table_begin(h->table, h->config.is_unprocessed, h->config.arg, e);
 
-    if (rc == 0 && halted && h->n_subjects > 0)
+    if (rc == 0 && halted && h->n_pairs > 0)
         rc = find_parked(h, e);
     h->n_added = h->n_old = 0;
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs && rc == 0; s++)
         if (s->node < 0 ? halted : h->watched[s->node])
-            rc = list_both(&(struct listing){.h = h, .subject = s, .halted = halted, .err = e});
+            rc = list_both(&(struct listing){.h = h, .pair = s, .halted = halted, .err = e});
     return rc != 0 ? rc : pending_table_inherit(h->table, e);
 }
 
-int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is_published,
-                             struct err *e)
+int pending_handover_is_unpublished(struct pending_handover *h, int64_t firing, bool is_published,
+                                    struct err *e)
 {
-    int rc = pending_table_is_owed(h->table, firing, e);
+    int rc = pending_table_is_unpublished(h->table, firing, e);
 
     if (rc != 1 || !is_published)
         return rc;
@@ -476,44 +477,46 @@ int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is
 // --- fates ---
 
 // Returns FATES for an item that has had its effect, or has none in either version. So it does for
-// a buffered record with a debt, whose outputs count as those of its cause.
-static enum pending_fate fate_of(const struct pending_handover *h, const struct subject *s,
+// a buffered record with an unprocessed cause, whose outputs count as those of its cause.
+static enum pending_fate fate_of(const struct pending_handover *h, const struct op_pair *s,
                                  const struct pending_row *r)
 {
-    if (!r->in_new && r->has_fired && (r->has_debt || r->in_old == ITEM_PENDING))
+    if (!r->in_new && r->has_fired && (r->has_unprocessed_cause || r->in_old == ITEM_PENDING))
         return r->item.kind == PENDING_RECORD && r->in_old != ITEM_PENDING ? FATES : FATE_PUBLISHED;
     // The backfill may have closed such a window.
     if (!r->in_new && r->in_old == ITEM_PENDING && r->item.kind == PENDING_WINDOW &&
-        s->may_drop_firings && s->has_changed && !r->has_debt)
+        s->may_drop_firings && s->has_changed && !r->has_unprocessed_cause)
         return FATE_LOST;
     // A window that only the old version has is one for which the new code has had no record yet.
     if (!r->in_new && s->node >= 0 &&
-        (r->item.kind == PENDING_WINDOW || horizons_is_delayed(&s->horizons)))
+        (r->item.kind == PENDING_WINDOW || firing_bounds_is_delayed(&s->bounds)))
         return FATES;
     if (!r->in_new)
-        return r->in_old == ITEM_PENDING && !r->has_debt && s->has_changed ? FATE_LOST : FATES;
-    bool has_passed = horizons_has_passed(&s->horizons, &r->item) && !r->has_debt;
+        return r->in_old == ITEM_PENDING && !r->has_unprocessed_cause && s->has_changed ? FATE_LOST
+                                                                                        : FATES;
+    bool has_passed = firing_bounds_has_passed(&s->bounds, &r->item) && !r->has_unprocessed_cause;
 
-    if (s->horizons.was.stored.holds == HOLDS_READINGS && !has_passed)
-        return r->in_old == ITEM_MUTED ? FATE_MUTED : FATE_CONTINUES;
-    if (r->item.kind == PENDING_UNMATCHED && (r->in_old == ITEM_PAIRED || r->in_old == ITEM_MUTED))
-        return FATE_MUTED;
+    if (s->bounds.was.stored.items == ITEMS_READINGS && !has_passed)
+        return r->in_old == ITEM_SUPPRESSED ? FATE_SUPPRESSED : FATE_CONTINUES;
+    if (r->item.kind == PENDING_UNMATCHED &&
+        (r->in_old == ITEM_PAIRED || r->in_old == ITEM_SUPPRESSED))
+        return FATE_SUPPRESSED;
     if (r->item.kind > PENDING_RECORD)
-        return has_passed && r->in_old != ITEM_PENDING ? FATE_MUTED : FATE_CONTINUES;
+        return has_passed && r->in_old != ITEM_PENDING ? FATE_SUPPRESSED : FATE_CONTINUES;
     // The old version's timer of this name is a later one, which the new version has yet to set.
-    if (r->item.kind == PENDING_TIMER && has_passed && horizons_is_delayed(&s->horizons))
-        return FATE_MUTED;
-    if (r->in_old == ITEM_PENDING || r->has_debt)
+    if (r->item.kind == PENDING_TIMER && has_passed && firing_bounds_is_delayed(&s->bounds))
+        return FATE_SUPPRESSED;
+    if (r->in_old == ITEM_PENDING || r->has_unprocessed_cause)
         return FATE_CONTINUES;
-    if (r->in_old == ITEM_MUTED)
-        return FATE_MUTED;
-    if (horizons_is_ahead(&s->horizons, &r->item) || !(s->is_certain || h->config.is_checked))
+    if (r->in_old == ITEM_SUPPRESSED)
+        return FATE_SUPPRESSED;
+    if (firing_bounds_is_ahead(&s->bounds, &r->item) || !(s->is_certain || h->config.is_checked))
         return FATE_CONTINUES;
     return !s->has_changed || (r->item.kind != PENDING_RECORD &&
                                old_timers_lack(&h->old_timers, s->old_id,
                                                &h->config.plan->nodes[s->node], r->item.name))
                ? FATE_CONTINUES
-               : FATE_MUTED;
+               : FATE_SUPPRESSED;
 }
 
 struct settling {
@@ -522,42 +525,45 @@ struct settling {
     struct err *err;
 };
 
-// Counts an item that has a fate, and mutes it if that is its fate.
-static int apply_fate(const struct settling *x, struct subject *s, const struct pending_row *r,
+// Counts an item that has a fate, and suppresses it if that is its fate.
+static int apply_fate(const struct settling *x, struct op_pair *s, const struct pending_row *r,
                       enum pending_fate fate)
 {
     struct pending_handover *h = x->h;
 
+    // Invariant 8.
+    ASSERT((r->in_new != 0) == (fate == FATE_CONTINUES || fate == FATE_SUPPRESSED));
+    ASSERT(fate == FATE_PUBLISHED ? r->has_fired : fate != FATE_LOST || !r->has_unprocessed_cause);
     pending_report_add(x->report, fate, r);
-    int rc = s->has_changed
-                 ? splits_is_uncertain(&s->horizons, &s->splits, h->table, r, fate, x->err)
-                 : 0;
+    int rc =
+        s->has_changed ? splits_is_uncertain(&s->bounds, &s->splits, h->table, r, fate, x->err) : 0;
 
     if (rc < 0)
         return rc;
     if (rc == 1)
         pending_report_add(x->report, FATE_UNCERTAIN, r);
-    x->report->doubtful += fate == FATE_PUBLISHED && !r->has_debt && s->node >= 0 &&
+    x->report->doubtful += fate == FATE_PUBLISHED && !r->has_unprocessed_cause && s->node >= 0 &&
                            h->config.changes->is_edited[s->node] &&
-                           horizons_may_have_fired(&s->horizons, &r->item);
-    if (fate == FATE_CONTINUES && r->has_moved && !r->has_debt) {
+                           firing_bounds_may_have_fired(&s->bounds, &r->item);
+    if (fate == FATE_CONTINUES && r->has_moved && !r->has_unprocessed_cause) {
         x->report->repeating[r->item.kind] += s->may_repeat;
         x->report->by_clock[r->item.kind] += s->reads_clock;
     }
-    if (fate == FATE_PUBLISHED && !r->has_debt && s->has_changed) {
+    if (fate == FATE_PUBLISHED && !r->has_unprocessed_cause && s->has_changed) {
         x->report->finished += s->may_repeat; // only its last firing is kept
         s->is_ahead = true;
     }
     if (fate == FATE_PUBLISHED ||
-        (fate == FATE_MUTED && (r->in_old != ITEM_MUTED || s->has_changed)))
+        (fate == FATE_SUPPRESSED && (r->in_old != ITEM_SUPPRESSED || s->has_changed)))
         s->has_settled = true;
-    if (fate != FATE_MUTED)
+    if (fate != FATE_SUPPRESSED)
         return 0;
-    x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain && s->has_changed;
-    if (r->item.kind > PENDING_RECORD && horizons_has_passed(&s->horizons, &r->item))
+    x->report->unsure[r->item.kind] +=
+        r->in_old != ITEM_SUPPRESSED && !s->is_certain && s->has_changed;
+    if (r->item.kind > PENDING_RECORD && firing_bounds_has_passed(&s->bounds, &r->item))
         return 0;
-    s->n_muted++;
-    s->gains_muted = s->gains_muted || (r->in_old != ITEM_MUTED && s->has_changed);
+    s->n_suppressed++;
+    s->gains_suppressed = s->gains_suppressed || (r->in_old != ITEM_SUPPRESSED && s->has_changed);
     return h->config.store->ops->number_put(
         h->config.store, pending_number(NUMBER_SUPPRESSED_ITEM, s->id, &r->item, &h->scratch),
         r->item.kind >= PENDING_RECORD ? r->in_new : 1, x->err);
@@ -567,14 +573,14 @@ static int settle_row(void *arg, const struct pending_row *r)
 {
     const struct settling *x = arg;
     struct pending_handover *h = x->h;
-    struct subject *s = h->subjects;
+    struct op_pair *s = h->pairs;
 
-    while (s < h->subjects + h->n_subjects && !bytes_eq_str(r->op, s->id))
+    while (s < h->pairs + h->n_pairs && !bytes_eq_str(r->op, s->id))
         s++;
-    enum pending_fate fate = s < h->subjects + h->n_subjects ? fate_of(h, s, r) : FATES;
+    enum pending_fate fate = s < h->pairs + h->n_pairs ? fate_of(h, s, r) : FATES;
 
     // A record whose time or key has changed has another name in each version.
-    if (r->item.kind == PENDING_RECORD && (fate == FATE_LOST || fate == FATE_MUTED)) {
+    if (r->item.kind == PENDING_RECORD && (fate == FATE_LOST || fate == FATE_SUPPRESSED)) {
         int rc = pending_table_has_counterpart(h->table, r, x->err);
 
         if (rc < 0)
@@ -582,11 +588,11 @@ static int settle_row(void *arg, const struct pending_row *r)
         if (rc == 1)
             fate = r->in_new ? FATE_CONTINUES : FATES;
     }
-    if (fate != FATE_MUTED && fate != FATE_PUBLISHED && r->item.kind > PENDING_RECORD &&
-        s < h->subjects + h->n_subjects && horizons_has_passed(&s->horizons, &r->item) &&
-        (r->in_old == ITEM_PENDING || r->has_debt)) {
-        int rc =
-            horizons_store_exception(&s->horizons, h->config.store, &r->item, &h->scratch, x->err);
+    if (fate != FATE_SUPPRESSED && fate != FATE_PUBLISHED && r->item.kind > PENDING_RECORD &&
+        s < h->pairs + h->n_pairs && firing_bounds_has_passed(&s->bounds, &r->item) &&
+        (r->in_old == ITEM_PENDING || r->has_unprocessed_cause)) {
+        int rc = firing_bounds_store_exception(&s->bounds, h->config.store, &r->item, &h->scratch,
+                                               x->err);
 
         if (rc != 0)
             return rc;
@@ -594,28 +600,28 @@ static int settle_row(void *arg, const struct pending_row *r)
     return fate == FATES ? 0 : apply_fate(x, s, r, fate);
 }
 
-// Stores the horizons that mute items, or that a muted item upstream may need.
-static int store_horizons(struct pending_handover *h, struct err *e)
+// Stores the firing bounds that suppress items, or that a suppressed item upstream may need.
+static int store_bounds(struct pending_handover *h, struct err *e)
 {
-    bool has_muted = false;
+    bool has_suppressed = false;
     int rc = 0;
 
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
-        has_muted = has_muted || s->n_muted > 0 || horizons_lag(&s->horizons);
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++)
-        if (s->node >= 0 && (h->watched[s->node] || s->horizons.is.follows_parked)) {
-            // What a spent record has yet to set after the inherited horizon is still owed.
-            bool advances = has_muted && (s->has_changed || !s->horizons.is.follows_parked);
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++)
+        has_suppressed = has_suppressed || s->n_suppressed > 0 || firing_bounds_lag(&s->bounds);
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs && rc >= 0; s++)
+        if (s->node >= 0 && (h->watched[s->node] || s->bounds.is.follows_parked)) {
+            // What an already published record has yet to set after the inherited bound is new.
+            bool advances = has_suppressed && (s->has_changed || !s->bounds.is.follows_parked);
 
-            rc = horizons_store(&s->horizons, h->config.store, advances, e);
-            s->n_muted += rc > 0 ? rc : 0;
+            rc = firing_bounds_store(&s->bounds, h->config.store, advances, e);
+            s->n_suppressed += rc > 0 ? rc : 0;
         }
     return rc < 0 ? rc : 0;
 }
 
 // Views and changes { latest = true } emit at the commit, so no firing owns what follows them.
-// Returns the line of an output that gets events in this way from a subject's items, or 0.
-static int find_unowned_events(const struct pending_handover *h, const struct subject *s)
+// Returns the line of an output that gets events in this way from an operator's items, or 0.
+static int find_unowned_events(const struct pending_handover *h, const struct op_pair *s)
 {
     const struct lineage *l = &h->config.changes->lineage;
     const struct plan *p = h->config.plan;
@@ -636,9 +642,10 @@ static int find_unowned_events(const struct pending_handover *h, const struct su
     return line;
 }
 
-// Returns the line of a downstream operator with such items, or 0. A later record can fire a muted
-// item's timer ahead of the watermark up to which that is muted, or pair with a published item.
-static int find_later(const struct pending_handover *h, const struct subject *s, unsigned holds)
+// Returns the line of a downstream operator with such items, or 0. A later record can fire a
+// suppressed item's timer ahead of the watermark up to which that is suppressed, or pair with a
+// published item.
+static int find_later(const struct pending_handover *h, const struct op_pair *s, unsigned items)
 {
     const struct lineage *l = &h->config.changes->lineage;
     bool *downstream = heap_zalloc((size_t)l->n);
@@ -646,55 +653,56 @@ static int find_later(const struct pending_handover *h, const struct subject *s,
 
     downstream[s->node] = true;
     lineage_spread(l, downstream);
-    for (const struct subject *t = h->subjects; t < h->subjects + h->n_subjects && line == 0; t++)
-        if (t != s && t->node >= 0 && downstream[t->node] && t->horizons.was.stored.holds == holds)
+    for (const struct op_pair *t = h->pairs; t < h->pairs + h->n_pairs && line == 0; t++)
+        if (t != s && t->node >= 0 && downstream[t->node] && t->bounds.was.stored.items == items)
             line = h->config.plan->nodes[t->node].line;
     heap_free(downstream);
     return line;
 }
 
-// Tests whether parked records leave it unknown which of the subject's items have had their effect.
-static bool depends_on_spent(const struct subject *s)
+// Tests whether parked records leave it unknown which of the operator's items have had their
+// effect.
+static bool depends_on_published(const struct op_pair *s)
 {
-    const struct horizon_side *was = &s->horizons.was, *is = &s->horizons.is;
+    const struct operator_side *was = &s->bounds.was, *is = &s->bounds.is;
     // A postponed record of a join looks like an expired one, so both versions must postpone it.
-    bool expires_otherwise = was->stored.holds == HOLDS_UNMATCHED &&
+    bool expires_otherwise = was->stored.items == ITEMS_UNMATCHED &&
                              (was->stored.kept[0] || was->stored.kept[1]) &&
                              memcmp(was->delay, is->delay, sizeof was->delay) != 0;
 
-    return was->n_spent != is->n_spent || (was->follows_parked && expires_otherwise) ||
-           (s->has_changed && was->follows_parked && (was->n_spent > 0 || s->had_muted));
+    return was->n_published != is->n_published || (was->follows_parked && expires_otherwise) ||
+           (s->has_changed && was->follows_parked && (was->n_published > 0 || s->had_suppressed));
 }
 
 static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
 {
     struct store *store = h->config.store;
-    int rc = pending_table_unmute_all(h->table, e);
+    int rc = pending_table_clear_suppressed(h->table, e);
 
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
-        s->n_muted = 0;
-        s->has_settled = s->gains_muted = s->is_ahead = false;
+    for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++) {
+        s->n_suppressed = 0;
+        s->has_settled = s->gains_suppressed = s->is_ahead = false;
         if (rc == 0 && s->node < 0)
-            rc = splits_report_resized(&s->horizons, h->table, out, e);
+            rc = splits_report_resized(&s->bounds, h->table, out, e);
         else if (rc == 0 && h->config.changes->may_differ[s->node])
-            rc = splits_examine(&s->horizons, &h->config, h->table, &s->splits, e);
+            rc = splits_examine(&s->bounds, &h->config, h->table, &s->splits, e);
     }
     if (rc == 0)
         rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
     if (rc == 0)
-        rc = store_horizons(h, e);
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
-        if (s->n_muted > 0)
-            rc = store->ops->number_put(store, NUMBER(SUPPRESSED_COUNT, s->id), s->n_muted, e);
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
+        rc = store_bounds(h, e);
+    for (const struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs && rc == 0; s++)
+        if (s->n_suppressed > 0)
+            rc = store->ops->number_put(store, NUMBER(SUPPRESSED_COUNT, s->id), s->n_suppressed, e);
+    for (const struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++) {
         if (s->has_settled && s->node >= 0 && out->unowned_line == 0)
             out->unowned_line = find_unowned_events(h, s);
-        if (s->gains_muted && s->node >= 0 && out->refiring_line == 0)
-            out->refiring_line = find_later(h, s, HOLDS_TIMERS);
+        if (s->gains_suppressed && s->node >= 0 && out->refiring_line == 0)
+            out->refiring_line = find_later(h, s, ITEMS_TIMERS);
         if (s->is_ahead && s->node >= 0 && out->unpaired_line == 0)
-            out->unpaired_line = find_later(h, s, HOLDS_UNMATCHED);
-        if (depends_on_spent(s) && out->spent_line == 0)
-            out->spent_line = h->config.plan->nodes[s->node].line;
+            out->unpaired_line = find_later(h, s, ITEMS_UNMATCHED);
+        if (depends_on_published(s) && out->published_line == 0)
+            out->published_line = h->config.plan->nodes[s->node].line;
     }
     (void)failpoint("switch_matched");
     return rc;

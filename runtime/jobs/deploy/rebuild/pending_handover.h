@@ -8,32 +8,34 @@
 //   pending         pending                         CONTINUES
 //   pending         has fired it in shadow mode     PUBLISHED  the outputs of its last firing
 //   pending         neither                         LOST       an objection
-//   none, or muted  pending                         MUTED      it will fire without outputs
+//   none, or it is  pending                         SUPPRESSED it will fire without outputs
+//   suppressed
 //   none            pending, under a new operator
 //                   or a name that is new           CONTINUES
 //
-// Muting is an objection too, unless the old version is known to have had the item. An item with a
-// debt (projections/deploy/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if
-// fired. Without RULE_CHANGE_CHECKS an objection is only a warning, so such an item CONTINUES
-// instead.
+// Suppressing is an objection too, unless the old version is known to have had the item. An item
+// with an unprocessed cause (projections/deploy/shadow_pending_items.h) is never lost, and is
+// PUBLISHED if fired. It is suppressed only if the old version has suppressed or paired it. Without
+// RULE_CHANGE_CHECKS an objection is only a warning, so such an item CONTINUES instead.
 //
-// Windows and the unmatched records of joins are decided by time (pending_horizons.h). An
-// unmatched record that the old version has paired is muted by name. The records in a buffer that
-// only the new version has are muted, if it leads to an output of the old one.
+// Windows and the unmatched records of joins are decided by time (firing_bounds.h). An
+// unmatched record that the old version has paired is suppressed by name. The records in a buffer
+// that only the new version has are suppressed, if it leads to an output of the old one.
 //
 // An item that continues at another time is an objection if it may set itself again, since the old
 // version does not store how often it has fired, or if its time may come from the wall clock.
 //
 // So is an UNCERTAIN item, which may cover other records in each version (pending_splits.h).
 //
-// A parked record is spent if an earlier version has published its outputs. No version stores which
-// of its items have had their effect, so it is an objection unless both have it and equal code.
+// An earlier version may already have published the outputs of a parked record. No version stores
+// which of that record's items have had their effect, so it is an objection unless both have it and
+// equal code.
 //
 // An operator is watched only if it or its upstream has changed or reads the clock, the old version
-// has parked records, or it has muted items. The outputs of its firings wait in _leat_owed. When
-// they are many, those of items that the old version no longer has are dropped.
-#ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
-#define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
+// has parked records, or it has suppressed items. The outputs of its firings wait in _leat_owed.
+// When they are many, those of items that the old version no longer has are dropped.
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
+#define LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
 
 #include "projections/deploy/table_diff.h"
 #include "runtime/engine/deploy/pending_log.h"
@@ -42,8 +44,15 @@ struct db;
 struct pending_handover;
 struct pending_row;
 
-// An UNCERTAIN item is also counted as one that CONTINUES, is PUBLISHED or is MUTED.
-enum pending_fate { FATE_CONTINUES, FATE_PUBLISHED, FATE_MUTED, FATE_LOST, FATE_UNCERTAIN, FATES };
+// An UNCERTAIN item is also counted as one that CONTINUES, is PUBLISHED or is SUPPRESSED.
+enum pending_fate {
+    FATE_CONTINUES,
+    FATE_PUBLISHED,
+    FATE_SUPPRESSED,
+    FATE_LOST,
+    FATE_UNCERTAIN,
+    FATES
+};
 enum { FATE_EXAMPLES_MAX = 3, EXAMPLE_TEXT_BYTES = 80 };
 
 struct pending_example {
@@ -54,15 +63,16 @@ struct pending_example {
 
 struct pending_report {
     int64_t counts[PENDING_KINDS][FATES];
-    int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
+    int64_t unsure[PENDING_KINDS]; // the suppressed items that the old version may never have had
     int64_t doubtful; // the published timers and deadlines that the old version may have fired too
     int64_t finished; // the published ones that may have set themselves again, and fired repeatedly
     // The items that continue at another time, and may set themselves again or depend on the clock.
     int64_t repeating[PENDING_KINDS], by_clock[PENDING_KINDS];
-    int unowned_line;  // an output of events that published or muted timers cause indirectly, or 0
-    int refiring_line; // a :process whose timers may be set again by muted items, or 0
+    // An output of events that published or suppressed timers cause indirectly, or 0.
+    int unowned_line;
+    int refiring_line; // a :process whose timers may be set again by suppressed items, or 0
     int unpaired_line; // a stream join in which published items may have waited for a partner, or 0
-    int spent_line;    // an operator whose items depend on spent parked records, or 0
+    int published_line; // an operator after parked records that are already published, or 0
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };
@@ -97,13 +107,15 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log,
                           struct err *e) LEAT_CHECKED;
 // Tests whether so many firings are stored that a match is worth its cost.
 bool pending_handover_wants_match(const struct pending_handover *h);
-// Begins a match. Unless both versions are `halted`, it only finds the firings that may be owed.
+// Begins a match. Unless both versions are `halted`, it only finds the firings that may be
+// unpublished.
 int pending_handover_match(struct pending_handover *h, bool halted, struct err *e) LEAT_CHECKED;
-// Returns 1 if the firing's outputs are owed, and otherwise 0. `is_published` says that the old
-// version has published one of them, so that the item which it still has is a later one.
-int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is_published,
-                             struct err *e) LEAT_CHECKED;
-// Ends the match. With `out`, which needs halted versions, it reports the fates and mutes items.
+// Returns 1 if the firing's outputs are unpublished, and otherwise 0. `is_published` says that the
+// old version has published one of them, so that the item which it still has is a later one.
+int pending_handover_is_unpublished(struct pending_handover *h, int64_t firing, bool is_published,
+                                    struct err *e) LEAT_CHECKED;
+// Ends the match. With `out`, which needs halted versions, it reports the fates and suppresses
+// items.
 int pending_handover_end_match(struct pending_handover *h, struct pending_report *out,
                                struct err *e) LEAT_CHECKED;
 

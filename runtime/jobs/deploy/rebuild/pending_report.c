@@ -113,13 +113,13 @@ void pending_report_objections(const struct pending_report *r, const char *from,
                 "the join on line %d may have got results that %s has yet to emit, and "
                 "their pairs with records that have arrived since would be lost",
                 r->unpaired_line, from);
-    if (r->spent_line != 0)
+    if (r->published_line != 0)
         warn_in(CODE("switch-over-parked"), out,
                 "the timers, windows or buffered records on line %d depend on parked records, and "
                 "an earlier version may have published their results, so some may be lost or "
                 "repeated (retry or skip those that `leat dlq list` shows; if only this version "
                 "has parked one, switch to code that accepts it, or use --accept)",
-                r->spent_line);
+                r->published_line);
     if (r->unowned_line != 0)
         warn_in(CODE("switch-change-events"), out,
                 "the output on line %d makes events of the changes of a view or of `latest`, so "

@@ -8,34 +8,35 @@
 #include "runtime/plan/plan_columns.h"
 #include "runtime/record/json_get.h"
 
-int splits_put_parts(const struct horizons *z, struct pending_table *t,
+int splits_put_parts(const struct firing_bounds *z, struct pending_table *t,
                      const struct pending_item *x, struct err *e)
 {
-    return z->is.stored.holds == HOLDS_SESSIONS && z->is.stored.size_ms < z->was.stored.size_ms
+    return z->is.stored.items == ITEMS_SESSIONS && z->is.stored.size_ms < z->was.stored.size_ms
                ? pending_table_put_parts(t, z->is.stored.id, x, e)
                : 0;
 }
 
-static bool is_edited(const struct horizons *z)
+static bool is_edited(const struct firing_bounds *z)
 {
     return z->was.sketch->nodes[z->was.node].own != z->is.sketch->nodes[z->is.node].own;
 }
 
-static bool has_comparable_timers(const struct horizons *z)
+static bool has_comparable_timers(const struct firing_bounds *z)
 {
-    if (z->is.stored.holds != HOLDS_TIMERS || z->was.node < 0)
+    if (z->is.stored.items != ITEMS_TIMERS || z->was.node < 0)
         return false;
     // Equal code has other states in any case if it has had other records.
-    return is_edited(z) || (!z->follows_other_filter && !z->follows_added_buffer &&
-                            !z->follows_removed_buffer && z->is.horizon[0] == z->was.horizon[0]);
+    return is_edited(z) ||
+           (!z->follows_other_filter && !z->follows_added_buffer && !z->follows_removed_buffer &&
+            z->is.fired_until[0] == z->was.fired_until[0]);
 }
 
-bool splits_need_states(const struct horizons *z, const struct plan *p)
+bool splits_need_states(const struct firing_bounds *z, const struct plan *p)
 {
     return has_comparable_timers(z) && process_timers_use_state(&p->nodes[z->is.node]);
 }
 
-struct state_digest splits_digest(const struct horizons *z, const struct plan *p,
+struct state_digest splits_digest(const struct firing_bounds *z, const struct plan *p,
                                   const struct old_timers *old, struct bytes state,
                                   struct buf *scratch)
 {
@@ -76,7 +77,7 @@ static bool has_column(const struct sketch_table *t, const char *name)
 }
 
 // Returns an enum state_match, or an error. A new table may have taken over from anything.
-static int match_table(const struct horizons *z, const struct pending_handover_config *c,
+static int match_table(const struct firing_bounds *z, const struct pending_handover_config *c,
                        struct pending_table *t, const struct plan_table *x, struct err *e)
 {
     const struct plan_node *n = &c->plan->nodes[z->is.node];
@@ -109,7 +110,8 @@ static int match_table(const struct horizons *z, const struct pending_handover_c
     return gains || loses ? STATE_OTHER_FIELDS : STATE_SAME;
 }
 
-static bool has_other_partners(const struct horizons *z, const struct pending_handover_config *c)
+static bool has_other_partners(const struct firing_bounds *z,
+                               const struct pending_handover_config *c)
 {
     const struct plan_node *n = &c->plan->nodes[z->is.node];
     const struct value *was = &z->was.sketch->nodes[z->was.node].config,
@@ -124,7 +126,7 @@ static bool has_other_partners(const struct horizons *z, const struct pending_ha
     return found;
 }
 
-int splits_examine(const struct horizons *z, const struct pending_handover_config *c,
+int splits_examine(const struct firing_bounds *z, const struct pending_handover_config *c,
                    struct pending_table *t, struct splits *out, struct err *e)
 {
     const struct plan *p = c->plan;
@@ -133,7 +135,7 @@ int splits_examine(const struct horizons *z, const struct pending_handover_confi
     out->reads = splits_need_states(z, p);
     out->resets = out->reads && process_timers_change_state(n);
     out->rows = STATE_SAME;
-    out->has_other_partners = z->is.stored.holds == HOLDS_UNMATCHED && has_other_partners(z, c);
+    out->has_other_partners = z->is.stored.items == ITEMS_UNMATCHED && has_other_partners(z, c);
     if (!has_comparable_timers(z))
         return 0;
     for (const struct plan_table *x = p->tables; x < p->tables + p->n_tables; x++) {
@@ -151,34 +153,35 @@ int splits_examine(const struct horizons *z, const struct pending_handover_confi
     return 0;
 }
 
-static int may_be_merged(const struct horizons *z, struct pending_table *t,
+static int may_be_merged(const struct firing_bounds *z, struct pending_table *t,
                          const struct pending_row *r, enum pending_fate fate, struct err *e)
 {
-    int64_t old_gap = z->was.stored.size_ms, reached = z->was.horizon[0];
+    int64_t old_gap = z->was.stored.size_ms, reached = z->was.fired_until[0];
     bool is_longer = z->is.stored.size_ms > old_gap;
 
-    // A later horizon makes sessions owed by their time, whatever the old version has.
-    if (fate == FATE_PUBLISHED && !(is_longer && z->is.horizon[0] > reached))
+    // With a later bound, sessions count as unpublished by their time, whatever the old version has.
+    if (fate == FATE_PUBLISHED && !(is_longer && z->is.fired_until[0] > reached))
         return 0;
     if (!is_longer && z->was.follows_parked) // the session may begin with a parked record
         return 0;
     return pending_table_may_have_closed(t, r, watermark_less(reached, old_gap), e);
 }
 
-int splits_is_uncertain(const struct horizons *z, const struct splits *s, struct pending_table *t,
-                        const struct pending_row *r, enum pending_fate fate, struct err *e)
+int splits_is_uncertain(const struct firing_bounds *z, const struct splits *s,
+                        struct pending_table *t, const struct pending_row *r,
+                        enum pending_fate fate, struct err *e)
 {
-    if (r->has_debt || fate == FATE_LOST)
+    if (r->has_unprocessed_cause || fate == FATE_LOST)
         return 0;
-    if (z->is.stored.holds == HOLDS_SESSIONS)
-        return fate == FATE_MUTED ? 0 : may_be_merged(z, t, r, fate, e);
+    if (z->is.stored.items == ITEMS_SESSIONS)
+        return fate == FATE_SUPPRESSED ? 0 : may_be_merged(z, t, r, fate, e);
     if (s->has_other_partners)
-        return fate != FATE_MUTED && !z->was.stored.kept[pending_lane(&r->item)];
+        return fate != FATE_SUPPRESSED && !z->was.stored.kept[pending_lane(&r->item)];
     if (!s->reads)
         return 0;
     // A later record adds to what the old version has emitted, and may or may not set the timer.
-    if (fate == FATE_MUTED)
-        return r->in_old != ITEM_MUTED;
+    if (fate == FATE_SUPPRESSED)
+        return r->in_old != ITEM_SUPPRESSED;
     bool is_on_time = fate == FATE_CONTINUES && !r->has_moved;
     enum state_match least = is_on_time || !s->resets ? STATE_OTHER_VALUES : STATE_OTHER_FIELDS;
 
@@ -190,18 +193,18 @@ int splits_is_uncertain(const struct horizons *z, const struct splits *s, struct
 }
 
 struct resized_listing {
-    const struct horizons *z;
+    const struct firing_bounds *z;
     struct pending_report *report;
 };
 
 static int report_window(void *arg, const struct pending_item *x)
 {
     const struct resized_listing *l = arg;
-    const struct horizon_side *is = &l->z->resized;
+    const struct operator_side *is = &l->z->resized;
     int64_t start;
 
-    if (x->at > is->horizon[0] && number_parse_int(x->name, &start) == 0 &&
-        start < l->z->was.horizon[0]) {
+    if (x->at > is->fired_until[0] && number_parse_int(x->name, &start) == 0 &&
+        start < l->z->was.fired_until[0]) {
         struct pending_row r = {.op = bytes_str(is->stored.id), .item = *x};
 
         pending_report_add(l->report, FATE_CONTINUES, &r);
@@ -210,7 +213,7 @@ static int report_window(void *arg, const struct pending_item *x)
     return 0;
 }
 
-int splits_report_resized(const struct horizons *z, struct pending_table *t,
+int splits_report_resized(const struct firing_bounds *z, struct pending_table *t,
                           struct pending_report *out, struct err *e)
 {
     struct stored_state_reader reader = stored_state_reader_of(pending_table_db(t));

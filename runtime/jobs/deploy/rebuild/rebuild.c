@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
 
-#include <stdio.h>
-
 #include "projections/deploy/table_diff.h"
 #include "projections/jobfile.h"
 #include "runtime/jobs/actions/outbox_backlog.h"
@@ -53,7 +51,7 @@ struct rebuild {
     struct buf own_input;           // a topic that the job writes with changed code, and also reads
     struct corrections_summary corrections; // what the switchover sends to keyed outputs
 
-    pthread_mutex_t lock; // held while the fields below are written, or read by another thread
+    pthread_mutex_t lock; // locked while the fields below are written, or read by another thread
     const char *state;
     struct hosted_job *resumable; // `next` while it awaits `leat inputs resume`, or NULL
     bool is_ready;                // it waits only for the other shards
@@ -102,7 +100,7 @@ static const char *describe(struct rebuild *r, struct buf *out)
         buf_printf(out, "has stopped before it could take over: %s", why);
         return "stopped";
     }
-    if (r->switchover.state == SWITCHOVER_HELD) {
+    if (r->switchover.state == SWITCHOVER_AWAITS_ANSWER) {
         buf_printf(out, "is ready and waits for `leat %s %s --accept`: ",
                    r->back && !plan_of(r)->is_automatic ? "rollback" : "switch", plan_of(r)->job);
         diagnostics_join(&r->objections, out);
@@ -191,7 +189,7 @@ bool rebuild_is_stuck(struct rebuild *r, struct err *why)
     return stuck;
 }
 
-struct hosted_job *rebuild_hold_resumable(struct rebuild *r)
+struct hosted_job *rebuild_retain_resumable(struct rebuild *r)
 {
     if (r == NULL)
         return NULL;
@@ -208,7 +206,7 @@ bool rebuild_has_stopped(const struct rebuild *r)
     return r != NULL && strcmp(r->state, "stopped") == 0;
 }
 
-bool rebuild_is_held(const struct rebuild *r)
+bool rebuild_awaits_answer(const struct rebuild *r)
 {
     return r != NULL && strcmp(r->state, "held") == 0 && !r->hold;
 }
@@ -242,7 +240,7 @@ static void write_report(const struct rebuild *r, bool whole, struct buf *json)
     json_put_int(json, "changed", b->compared.changed);
     json_put_int(json, "only_old", b->compared.only_old);
     json_put_int(json, "only_new", b->compared.only_new);
-    json_put_int(json, "owed", b->owed);
+    json_put_int(json, "owed", b->n_unpublished);
     json_put_int(json, "accepted_parked", b->accepted_parked);
     json_put_int(json, "newly_parked", b->newly_parked);
     pending_report_write(&b->pending, whole, json);
@@ -303,7 +301,7 @@ static struct handover handover_of(struct rebuild *r)
         .old_path = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from),
         .new_path = r->next->db,
         .store = r->next->instance->store,
-        .shadow = r->next->understudy,
+        .shadow = r->next->shadow,
         .catalog = r->host.catalog,
         .corrections = &r->corrections,
         .warnings = &r->warnings,
@@ -349,9 +347,9 @@ static void find_obstacle(struct rebuild *r, struct hosted_job *old, struct http
         job_versions_check_sinks(r->host.data_dir, plan_of(r),
                                  &(struct job_versions){.runs = r->from}, &r->obstacle) != 0)
         return;
-    if (r->report.unpublished && runs && backlog_matching(old->db, plan_of(r)->job, matching))
+    if (r->report.topics_lag && runs && backlog_matching(old->db, plan_of(r)->job, matching))
         (void)err_set(&r->obstacle, LEAT_EBUSY, "version %d %s", r->from, matching);
-    else if (r->report.unpublished)
+    else if (r->report.topics_lag)
         (void)err_set(&r->obstacle, LEAT_EBUSY, "version %d has outputs to publish%s", r->from,
                       runs ? " (see `leat outbox`)"
                            : ", or to match after a restore (run it once more)");
@@ -377,7 +375,7 @@ static bool is_quiesced(struct hosted_job *old)
 
 static void set_halted(struct rebuild *r, bool halts)
 {
-    shadow_host_halt(r->next->understudy, halts);
+    shadow_host_halt(r->next->shadow, halts);
     worker_wake(&r->next->instance->worker);
 }
 
@@ -423,10 +421,10 @@ static int start_next(struct rebuild *r, const struct hosted_job *old, struct er
         rc = table_diff_own_input(plan_of(r), primary, &r->own_input, e);
     if (rc == 0) {
         r->next = rebuild_successor(r);
-        r->next->understudy = shadow_host_new(primary, r->own_input.n > 0);
-        shadow_host_measure_lag(r->next->understudy, &r->old_lag);
+        r->next->shadow = shadow_host_new(primary, r->own_input.n > 0);
+        shadow_host_measure_lag(r->next->shadow, &r->old_lag);
         if (old->plan != NULL && old->plan->version == r->from)
-            shadow_host_read_old_code(r->next->understudy, old->plan);
+            shadow_host_read_old_code(r->next->shadow, old->plan);
         rc = hosted_job_start(r->next, &r->host, e);
     }
     if (rc != 0 && (rc != LEAT_EAGAIN || r->next != NULL))
@@ -505,17 +503,17 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
                                       struct http_server *http, int64_t now)
 {
     struct switchover_facts f = {.now_ms = now,
-                                 .catch_ups = shadow_host_catch_ups(r->next->understudy),
+                                 .catch_ups = shadow_host_catch_ups(r->next->shadow),
                                  .quiesced = is_quiesced(old),
-                                 .reporting = shadow_host_is_reporting(r->next->understudy),
+                                 .reporting = shadow_host_is_reporting(r->next->shadow),
                                  .accepted = r->accepted};
 
     pthread_mutex_lock(&r->lock);
-    f.has_report = shadow_host_report(r->next->understudy, &r->report);
+    f.has_report = shadow_host_report(r->next->shadow, &r->report);
     r->has_report = r->has_report || f.has_report;
     pthread_mutex_unlock(&r->lock);
     worker_status(&r->next->instance->worker, &r->status);
-    if (r->switchover.state == SWITCHOVER_HELD || is_past_tables(r))
+    if (r->switchover.state == SWITCHOVER_AWAITS_ANSWER || is_past_tables(r))
         drop_check(r);
     f.comparing = table_comparison_is_running(r->check);
     if (f.has_report && r->switchover.state == SWITCHOVER_CATCHING_UP) {
@@ -571,9 +569,19 @@ static void write_switch(struct rebuild *r, struct hosted_job *old,
     set_quiesced(old, false);
 }
 
+// Checks invariants 4, 5 and 6 of deploy.h at the beginning of a switch.
+static void check_switch(const struct rebuild *r, const struct switchover_facts *f)
+{
+    ASSERT(f->quiesced && f->has_report && r->obstacle.code == 0);
+    ASSERT(r->objections.n == 0 || r->accepted || r->verdict.stance == STANCE_SWITCHED);
+    ASSERT(!shard_verdict_waits(r->verdict));
+}
+
 static enum rebuild_do advance(struct rebuild *r, struct hosted_job *old,
                                const struct switchover_facts *f)
 {
+    bool is_retry = r->switchover.state == SWITCHOVER_SWITCHING;
+
     switch (switchover_step(&r->switchover, f)) {
     case SWITCHOVER_DO_NOTHING:
         break;
@@ -592,6 +600,8 @@ static enum rebuild_do advance(struct rebuild *r, struct hosted_job *old,
         set_quiesced(old, false);
         break;
     case SWITCHOVER_DO_SWITCH:
+        if (!is_retry)
+            check_switch(r, f);
         write_switch(r, old, f);
         break;
     }
@@ -620,7 +630,7 @@ static void forget_report(struct rebuild *r)
     pthread_mutex_unlock(&r->lock);
 }
 
-// Deletes a build whose results no longer follow from the amended input, so that it starts again.
+// Deletes a build whose results no longer follow from the edited input, so that it starts again.
 static enum rebuild_do start_over(struct rebuild *r, struct hosted_job *old)
 {
     trace_job(TRACE_INFO, plan_instance(plan_of(r)), "version %d is built again, since %s",
@@ -642,7 +652,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
     enum rebuild_do what;
 
     r->awaits_purge = false;
-    ASSERT(!r->switched);
+    ASSERT(!r->switched); // invariant 4
     r->old_paused = old->state == HOSTED_QUERIES_ONLY;
     old->paused_lag = rebuild_has_stopped(r) ? -1 : r->old_lag;
     check_old_space(r, old);
@@ -651,7 +661,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
     } else {
         struct switchover_facts f = gather(r, old, http, now);
         bool is_stale =
-            f.has_report && !r->back && (r->report.unamended > 0 || r->report.is_outdated);
+            f.has_report && !r->back && (r->report.missed_actions > 0 || r->report.is_outdated);
 
         what = is_stale && version_files_is_draft(r->host.data_dir, plan_of(r))
                    ? start_over(r, old)
@@ -670,6 +680,7 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
     struct rebuild *r = heap_alloc(sizeof *r);
     struct job_roles roles;
 
+    ASSERT(from != next->plan->version); // invariant 2
     *r = (struct rebuild){.host = *host, .wanted = next, .from = from, .back = back, .old_lag = -1};
     rebuild_pause_of_version(&r->pause, host->data_dir, next->plan, from);
     r->host.follows_spool = r->pause.follows_spool;
@@ -751,11 +762,12 @@ int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err
         return rc;
     r->accepted = accepted;
     r->hold = hold;
-    if (r->switchover.state == SWITCHOVER_HELD)
+    if (r->switchover.state == SWITCHOVER_AWAITS_ANSWER)
         drop_check(r);
     r->switchover.is_ready = r->switchover.is_ready && !hold;
-    if (r->switchover.state == SWITCHOVER_HELD || r->switchover.state == SWITCHOVER_BUILDING ||
-        (r->switchover.state == SWITCHOVER_WAITING && hold)) {
+    if (r->switchover.state == SWITCHOVER_AWAITS_ANSWER ||
+        r->switchover.state == SWITCHOVER_BUILDING ||
+        (r->switchover.state == SWITCHOVER_AWAITS_SHARDS && hold)) {
         r->switchover = (struct switchover){0};
         err_clear(&r->obstacle);
     }

@@ -1,20 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Blue-green deployment of a job: builds a new version beside the running one, and does the I/O for
-// the state machine in switchover.h. A rollback works the same way, but starts from the earlier
-// version's retained database.
-//
-// During a rebuild, the old version runs as usual. The new version has no HTTP routes and publishes
-// nothing (shadow_host.h). The switchover is one rename of the file `versions` (job_path.h), while
-// both versions are halted at the same offsets. The server then stops both, and starts the new
-// version as it would after a crash.
-//
-// The new version also follows the old one through its spool and its outboxes. If it cannot
-// (rebuild_pause.h), the old version publishes its pending outputs, and then only serves queries.
+// Blue-green deployment of a job (jobs/deploy/deploy.h): builds a new version beside the running
+// one, or rolls back to a kept one, and does the I/O for the state machine in switchover.h.
 //
 // The functions are for the server's main thread, unless stated otherwise.
-#ifndef LEAT_JOBS_REBUILD_REBUILD_H
-#define LEAT_JOBS_REBUILD_REBUILD_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_REBUILD_H
+#define LEAT_JOBS_DEPLOY_REBUILD_REBUILD_H
 
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/deploy/rebuild_pause.h"
@@ -49,7 +40,7 @@ void rebuild_suspend(struct rebuild *r);
 // Takes the place of rebuild_tick while `old` is purged: suspends the rebuild, and lets `old` run.
 void rebuild_await_purge(struct rebuild *r, struct hosted_job *old);
 // Makes a waiting switchover compare the versions again. With `accept`, it proceeds even if they
-// differ. With `hold`, it waits even if they are equal, and a restart undoes neither.
+// differ. With `hold` (--hold), it waits even if they are equal, and a restart undoes neither.
 int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err *e) LEAT_CHECKED;
 // Creates a job with the new version's plan, but does not start it.
 struct hosted_job *rebuild_successor(struct rebuild *r);
@@ -58,13 +49,13 @@ struct hosted_job *rebuild_successor(struct rebuild *r);
 bool rebuild_is_active(const struct rebuild *r);
 bool rebuild_is_rollback(const struct rebuild *r);
 bool rebuild_has_stopped(const struct rebuild *r);
-bool rebuild_is_held(const struct rebuild *r); // by objections, and not on request
+bool rebuild_awaits_answer(const struct rebuild *r); // to objections; not for --hold
 const struct hosted_job *rebuild_wanted(const struct rebuild *r);
 // Returns whether the switchover requires intervention, and why. Thread-safe; `r` may be NULL.
 bool rebuild_is_stuck(struct rebuild *r, struct err *why);
-// Returns the new version if it has stopped at an input, and holds it until hosted_job_release.
+// Returns the new version if it has stopped at an input, and retains it until hosted_job_release.
 // Otherwise returns NULL. Thread-safe; `r` may be NULL.
-struct hosted_job *rebuild_hold_resumable(struct rebuild *r);
+struct hosted_job *rebuild_retain_resumable(struct rebuild *r);
 
 enum rebuild_detail {
     REBUILD_UNFINISHED,   // without examples of differences, and nothing for a finished rebuild

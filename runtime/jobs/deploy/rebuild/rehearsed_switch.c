@@ -11,7 +11,7 @@
 #include "runtime/connect/kafka/cluster_check.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
-#include "runtime/jobs/deploy/deployment.h"
+#include "runtime/jobs/deploy/deploy.h"
 #include "runtime/jobs/deploy/parked_retry.h"
 #include "runtime/jobs/deploy/rebuild/backfill.h"
 #include "runtime/jobs/deploy/rebuild/handover.h"
@@ -124,14 +124,14 @@ static void find_objections(const struct handover *h, struct job *job, struct ha
     table_comparison_free(tables);
 }
 
-// Returns 1 if the switch is held.
+// Returns 1 if the switch waits for an answer.
 static int decide(struct driver_handover *d, const struct handover *h, struct job *job,
                   const char *own_input, struct err *e)
 {
     struct switch_report report = {0};
     int rc = catch_up(h, job, &report, e);
 
-    if (rc == 0 && report.unpublished)
+    if (rc == 0 && report.topics_lag)
         rc = err_set(e, LEAT_EBUSY, "version %d has outputs that it cannot publish", h->from);
     if (rc == 0)
         find_objections(h, job,
@@ -199,7 +199,7 @@ static int migrate_state(const struct driver_handover *d, const struct handover 
     return err_wrap(e, rc, "cannot migrate state from version %d", h->from);
 }
 
-// Returns 1 if the switch is held.
+// Returns 1 if the switch waits for an answer.
 static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
 {
     struct jobfile_options file = {.path = h->new_path, .throwaway = true};

@@ -4,8 +4,8 @@
 // directory. There the new version runs in shadow mode, is compared and takes over, with the code
 // that a server uses. Its database is then loaded into memory, and the directory is removed. The
 // decision on an automatic version is made in such a directory too.
-#ifndef LEAT_JOBS_REBUILD_REHEARSED_SWITCH_H
-#define LEAT_JOBS_REBUILD_REHEARSED_SWITCH_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_REHEARSED_SWITCH_H
+#define LEAT_JOBS_DEPLOY_REBUILD_REHEARSED_SWITCH_H
 
 #include "runtime/testkit/driver.h"
 

@@ -14,7 +14,6 @@
 #include "projections/state/stored_state_reader.h"
 #include "projections/tables/deferred_indexes.h"
 #include "projections/deploy/missing_state.h"
-#include "runtime/jobs/deploy/rebuild/missed_ticks.h"
 #include "runtime/jobs/deploy/rebuild/parked_match.h"
 #include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/deploy/rebuild/version_checks.h"
@@ -54,15 +53,15 @@ struct shadow_host {
     struct pending_handover *pending;
     struct overtaken *overtaken;
     struct parked_match parked;
-    int64_t last_amendment; // that of the old version when its actions were last copied
+    int64_t last_action; // that of the old version when its actions were last copied
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
-    size_t n_deliveries;      // how many deliveries of the step have been taken
-    struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
-    bool knows_owed;          // `owed_rows` is loaded; an aborted transaction resets this
+    size_t n_deliveries;             // how many deliveries of the step have been taken
+    struct hashmap unpublished_rows; // topic and key of row changes to publish at the switchover
+    bool knows_unpublished; // `unpublished_rows` is loaded; an aborted transaction resets this
     bool niced;
     int64_t copied_commit, copied_ms; // the old version's commit and the time at the last copy
     bool lacks_indexes;               // indexes are deferred until the new version first catches up
-    bool owes_parked;       // some owed outputs depend on the old version's parked records
+    bool depends_on_parked; // some unpublished outputs depend on the old version's parked records
     int64_t scanned_commit; // the old version's commit at the last scan of pending outputs
     int64_t halt_seen;      // the value of `halt` before the old offsets were last read
     struct buf name;
@@ -81,7 +80,7 @@ static struct shadow_host *of(struct shadow_hooks *f)
     return container_of(f, struct shadow_host, shadow);
 }
 
-// --- owed outputs: not published by the primary, so published at the switchover ---
+// --- outputs that the primary has not published, and that the switchover publishes ---
 
 int shadow_output_kinds(const struct outputs *o, int dest, const struct outbox_row *r)
 {
@@ -97,15 +96,15 @@ static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_r
 
 static bool is_unprocessed(void *arg, struct bytes position)
 {
-    return parked_match_owes_outputs(&((struct shadow_host *)arg)->parked, position);
+    return parked_match_is_unprocessed(&((struct shadow_host *)arg)->parked, position);
 }
 
-static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
+static bool is_unpublished(struct shadow_host *u, int dest, const struct outbox_row *r)
 {
     if (topic_is_sink(r->topic) && fail_switch("sink_no_muting")) // negative control
         return true;
     if (kinds_of(u, dest, r) & OUTPUT_LETTERS)
-        return parked_match_owes_letter(&u->parked, r);
+        return parked_match_lacks_letter(&u->parked, r);
     return is_unprocessed(u, r->cause);
 }
 
@@ -139,14 +138,14 @@ bool shadow_output_waits_for_item(const struct plan *p, bool corrects, const str
              test_destination(p, r, corrects ? plan_corrects_destination : plan_keys_destination));
 }
 
-static int note_owed(void *arg, const struct outbox_row *r)
+static int note_unpublished(void *arg, const struct outbox_row *r)
 {
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
 
-    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r)) &&
+    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_unpublished(u, dest, r)) &&
         test_destination(u->plan, r, plan_keys_destination))
-        (void)hashmap_put(&u->owed_rows, row_name(u, r), u);
+        (void)hashmap_put(&u->unpublished_rows, row_name(u, r), u);
     return 0;
 }
 
@@ -159,7 +158,7 @@ static int compare(struct shadow_host *u, int dest, const struct outbox_row *r, 
 }
 
 // Returns 1 if the output of a pending item must be kept, and otherwise 0.
-static int is_firing_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
+static int is_firing_unpublished(struct shadow_host *u, int dest, const struct outbox_row *r)
 {
     if (u->match == MATCH_NONE)
         return 1;
@@ -167,41 +166,41 @@ static int is_firing_owed(struct shadow_host *u, int dest, const struct outbox_r
                  ? comparison_is_published(u->comparison, dest, r, u->err)
                  : 0;
 
-    return rc < 0 ? rc : pending_handover_is_owed(u->pending, r->id, rc == 1, u->err);
+    return rc < 0 ? rc : pending_handover_is_unpublished(u->pending, r->id, rc == 1, u->err);
 }
 
-static int recheck_owed(void *arg, const struct outbox_row *r)
+static int recheck_unpublished(void *arg, const struct outbox_row *r)
 {
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
     int rc = 0;
 
     if (dest >= 0 || topic_is_sink(r->topic)) {
-        rc = is_owed(u, dest, r);
-        u->owes_parked = u->owes_parked || rc == 1;
-        if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
+        rc = is_unpublished(u, dest, r);
+        u->depends_on_parked = u->depends_on_parked || rc == 1;
+        if (rc == 0 && r->id != 0 && (rc = is_firing_unpublished(u, dest, r)) == 1)
             u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
                                  test_destination(u->plan, r, plan_keys_destination);
     }
-    u->draft.owed += rc == 1;
+    u->draft.n_unpublished += rc == 1;
     if (rc != 0)
         return rc < 0 ? rc : 0;
     rc = compare(u, dest, r, SIZE_MAX, u->err);
-    return rc < 0 ? rc : OWED_DELETE;
+    return rc < 0 ? rc : UNPUBLISHED_DELETE;
 }
 
-// Keeps the step's output or delivery with index `i` and returns 1, if it may be owed.
-static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row *r, size_t i,
-                        struct err *e)
+// Keeps the step's output or delivery with index `i` and returns 1, if it may be unpublished.
+static int keep_if_unpublished(struct shadow_host *u, int dest, const struct outbox_row *r,
+                               size_t i, struct err *e)
 {
     const struct pending_event *owner =
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
     bool is_of_item = owner != NULL &&
                       shadow_output_waits_for_item(u->plan, u->corrects, r, kinds_of(u, dest, r));
 
-    if (is_owed(u, dest, r)) {
-        u->owes_parked = true;
-        (void)note_owed(u, r);
+    if (is_unpublished(u, dest, r)) {
+        u->depends_on_parked = true;
+        (void)note_unpublished(u, r);
     } else if (!is_of_item) {
         return 0;
     }
@@ -216,10 +215,10 @@ static int suppress_row(struct shadow_host *u, const struct outputs *o, size_t i
 
     if (dest >= o->n_fixed)
         dest = routed_topics_dest(&u->outputs, o->dests[dest].topic);
-    int rc = keep_if_owed(u, dest, &r, i, e);
+    int rc = keep_if_unpublished(u, dest, &r, i, e);
     if (rc != 0)
         return rc < 0 ? rc : 0;
-    if (u->owed_rows.n > 0 && hashmap_remove(&u->owed_rows, row_name(u, &r)) != NULL)
+    if (u->unpublished_rows.n > 0 && hashmap_remove(&u->unpublished_rows, row_name(u, &r)) != NULL)
         rc = shadow_outputs_supersede(u->store, &r, e);
     return rc != 0 ? rc : compare(u, dest, &r, i, e);
 }
@@ -227,9 +226,10 @@ static int suppress_row(struct shadow_host *u, const struct outputs *o, size_t i
 static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct err *e)
 {
     struct shadow_host *u = of(f);
-    int rc = u->knows_owed ? 0 : shadow_outputs_each_pending(u->store, note_owed, u, e);
+    int rc =
+        u->knows_unpublished ? 0 : shadow_outputs_each_pending(u->store, note_unpublished, u, e);
 
-    u->knows_owed = true;
+    u->knows_unpublished = true;
     u->n_deliveries = 0;
     if (rc == 0)
         rc = pending_handover_take(u->pending, f->log, e);
@@ -246,15 +246,16 @@ static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct er
     return rc < 0 ? rc : 0;
 }
 
-// Keeps an owed delivery, and discards any other: what a sink has received cannot be compared.
+// Keeps an unpublished delivery, and discards any other: what a sink has received cannot be
+// compared.
 static int on_delivery(struct shadow_hooks *f, const struct outbox_row *r, struct err *e)
 {
     struct shadow_host *u = of(f);
-    int rc = keep_if_owed(u, -1, r, u->n_deliveries++, e);
+    int rc = keep_if_unpublished(u, -1, r, u->n_deliveries++, e);
 
     if (rc != 0)
         return rc < 0 ? rc : 0;
-    if (u->owed_rows.n > 0 && hashmap_remove(&u->owed_rows, row_name(u, r)) != NULL)
+    if (u->unpublished_rows.n > 0 && hashmap_remove(&u->unpublished_rows, row_name(u, r)) != NULL)
         return shadow_outputs_supersede(u->store, r, e);
     return 0;
 }
@@ -263,7 +264,7 @@ static void ended(struct shadow_hooks *f, bool committed)
 {
     comparison_ended(of(f)->comparison, committed);
     overtaken_end_step(of(f)->overtaken);
-    of(f)->knows_owed = of(f)->knows_owed && committed;
+    of(f)->knows_unpublished = of(f)->knows_unpublished && committed;
 }
 
 // --- transactions between steps ---
@@ -292,37 +293,37 @@ static int read_overdue(struct shadow_host *u, struct err *e)
     return comparison_match(u->comparison, false, e);
 }
 
-static int recheck_all_owed(struct shadow_host *u, struct err *e)
+static int recheck_all_unpublished(struct shadow_host *u, struct err *e)
 {
-    u->draft.owed = 0;
-    u->owes_parked = false;
+    u->draft.n_unpublished = 0;
+    u->depends_on_parked = false;
     u->scanned_commit = u->shadow.primary.commit_id;
-    return shadow_outputs_each_pending(u->store, recheck_owed, u, e);
+    return shadow_outputs_each_pending(u->store, recheck_unpublished, u, e);
 }
 
 static int read_to_end(struct shadow_host *u, struct err *e)
 {
-    int rc = u->owes_parked ? recheck_all_owed(u, e) : 0;
+    int rc = u->depends_on_parked ? recheck_all_unpublished(u, e) : 0;
 
     return rc != 0 ? rc : comparison_match(u->comparison, true, e);
 }
 
-// Matches the pending items, and moves the outputs that are not owed on to the comparison. A report
-// can be made only if both versions are halted.
+// Matches the pending items, and moves outputs that are already published on to the comparison. A
+// report can be made only if both versions are halted.
 static int match_pending(struct shadow_host *u, struct pending_report *report, struct err *e)
 {
     int rc = pending_handover_match(u->pending, report != NULL, e);
 
     u->match = report != NULL ? MATCH_HALTED : MATCH_RUNNING;
     if (rc == 0)
-        rc = recheck_all_owed(u, e);
+        rc = recheck_all_unpublished(u, e);
     u->match = MATCH_NONE;
     if (rc == 0)
         rc = pending_handover_end_match(u->pending, report, e);
     return rc != 0 ? rc : comparison_match(u->comparison, report != NULL, e);
 }
 
-static int drop_unowed_firings(struct shadow_host *u, struct err *e)
+static int drop_published_firings(struct shadow_host *u, struct err *e)
 {
     return match_pending(u, NULL, e);
 }
@@ -333,14 +334,14 @@ static int note_other_outputs(struct shadow_host *u, struct err *e)
     bool has_others = u->is_incomparable || r->compared.differs || r->uncompared_line != 0;
 
     for (int k = 0; k < PENDING_KINDS; k++)
-        has_others = has_others || r->pending.counts[k][FATE_MUTED] > 0;
+        has_others = has_others || r->pending.counts[k][FATE_SUPPRESSED] > 0;
     return u->store->ops->number_put(u->store, NUMBER(OTHER_OUTPUTS), has_others, e);
 }
 
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
-    u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
+    u->draft = (struct switch_report){.topics_lag = u->shadow.primary.topics_lag};
     int64_t unused;
     int rc = u->store->ops->number_get(u->store, NUMBER(KEEPS_PARKED), &unused, e);
 
@@ -350,7 +351,7 @@ static int build_report(struct shadow_host *u, struct err *e)
     if (rc >= 0) // this match reads the marks of that one
         rc = match_pending(u, &u->draft.pending, e);
     if (rc >= 0)
-        rc = u->store->ops->number_put(u->store, NUMBER(UNPUBLISHED), u->draft.owed, e);
+        rc = u->store->ops->number_put(u->store, NUMBER(UNPUBLISHED), u->draft.n_unpublished, e);
     if (rc >= 0)
         rc = version_checks_run(&u->changes, u->comparison, primary_file_db(u->file), &u->draft, e);
     if (rc >= 0)
@@ -421,7 +422,7 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
     if (u->halt_seen == 0 && (rc = follow_results(u, e)) != 0)
         return rc;
     if (comparison_has_unread(u->comparison) ||
-        (u->owes_parked && u->scanned_commit != f->primary.commit_id))
+        (u->depends_on_parked && u->scanned_commit != f->primary.commit_id))
         rc = transact(u, read_to_end, e);
     if (rc >= 0 && comparison_needs_refresh(u->comparison))
         return 0; // no other result leads to the next poll
@@ -450,10 +451,10 @@ static int inherit_actions(struct shadow_host *u, struct err *e)
 // Copies the old version's skips and edits, if it has new ones.
 static int follow_actions(struct shadow_host *u, struct err *e)
 {
-    int64_t last = u->shadow.primary.last_amendment;
-    int rc = last != u->last_amendment ? transact(u, inherit_actions, e) : 0;
+    int64_t last = u->shadow.primary.last_action;
+    int rc = last != u->last_action ? transact(u, inherit_actions, e) : 0;
 
-    u->last_amendment = rc >= 0 ? last : u->last_amendment;
+    u->last_action = rc >= 0 ? last : u->last_action;
     u->shadow.has_new_actions = u->shadow.has_new_actions || rc > 0;
     return rc < 0 ? rc : 0;
 }
@@ -486,7 +487,7 @@ static int on_refresh(struct shadow_hooks *f, struct err *e)
     if (rc == 0)
         rc = follow_actions(u, e);
     if (rc == 0 && pending_handover_wants_match(u->pending))
-        rc = transact(u, drop_unowed_firings, e);
+        rc = transact(u, drop_published_firings, e);
     return rc < 0 ? rc : 0;
 }
 
@@ -504,8 +505,8 @@ struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs)
     u->primary_path = heap_strdup(primary_path);
     u->own_inputs = own_inputs;
     u->pending = pending_handover_new();
-    u->last_amendment = -1;
-    hashmap_init(&u->owed_rows, random_entropy_u64());
+    u->last_action = -1;
+    hashmap_init(&u->unpublished_rows, random_entropy_u64());
     pthread_mutex_init(&u->lock, NULL);
     return u;
 }
@@ -521,7 +522,7 @@ void shadow_host_free(struct shadow_host *u)
     arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
-    hashmap_deinit(&u->owed_rows);
+    hashmap_deinit(&u->unpublished_rows);
     buf_deinit(&u->name);
     buf_deinit(&u->draft.compared.examples);
     buf_deinit(&u->report.compared.examples);
@@ -593,7 +594,8 @@ static int find_changes(struct shadow_host *u, struct err *e)
 
 static int note_missed_ticks(struct shadow_host *u, struct err *e)
 {
-    return missed_ticks_note(&u->changes.lineage, u->store, primary_file_db(u->file), e);
+    return version_checks_note_missed_ticks(&u->changes.lineage, u->store, primary_file_db(u->file),
+                                            e);
 }
 
 static int open_pending(struct shadow_host *u, struct err *e)

@@ -16,10 +16,11 @@
 //
 // Pending timers and buffered records are further exceptions (pending_handover.h).
 //
-// An output kept for the switchover is called "owed". It is dropped once the old version processes
-// its input record. An owed row change is also dropped if the old version publishes a newer one.
-#ifndef LEAT_JOBS_REBUILD_SHADOW_HOST_H
-#define LEAT_JOBS_REBUILD_SHADOW_HOST_H
+// An output kept for the switchover is called "unpublished". It is dropped once the old version
+// processes its input record. An unpublished row change is also dropped if the old version
+// publishes a newer one.
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_SHADOW_HOST_H
+#define LEAT_JOBS_DEPLOY_REBUILD_SHADOW_HOST_H
 
 #include "runtime/jobs/deploy/rebuild/output_comparison.h"
 #include "runtime/jobs/deploy/rebuild/overtaken_records.h"
@@ -31,19 +32,19 @@ struct shadow_host;
 // The differences between two job versions that have read up to the same offsets.
 struct switch_report {
     struct comparison_result compared;
-    int64_t owed;            // outputs that only the new version has, to publish at the switchover
+    int64_t n_unpublished;   // outputs that only the new version has; the JSON field "owed"
     int64_t newly_parked;    // records that have failed only in the new version
     char first_parked[240];  // position and error of the first newly failed record
     char partly_run[160];    // a parked record of which it is unknown what has run, or ""
     int64_t accepted_parked; // parked records that the new code accepts, and will retry
-    int64_t unamended;       // records that it had processed before a user skipped or edited them
+    int64_t missed_actions;  // records that it had processed before a user skipped or edited them
     int64_t unmet_actions;   // skips and edits of derived records that it has not recognized
     bool is_outdated;        // an earlier release has begun the build, and has run parked records
-    bool unpublished;        // the old version has outputs that are not in their topics yet
+    bool topics_lag;         // the old version has outputs that are not in their topics yet
     bool lacks_deadlines;    // the old version has lost its journal of deadlines with its database
     struct pending_report pending;
     struct overtaken_report overtaken;
-    int64_t outdated;          // the owed rows of timers, which may have changed again since
+    int64_t outdated;          // the unpublished rows of timers, which may have changed again since
     int uncompared_line;       // the line of a changed output that was not compared, or 0
     int64_t missed_ticks_line; // the line of an `every` whose missed ticks feed state, or 0
     char skipped_entity[128];  // an entity whose events only the old version applies, or ""

@@ -16,7 +16,7 @@ static const struct {
     [STANCE_UNKNOWN] = {"unknown", "has no owner that responds"},
     [STANCE_LACKING] = {"lacking", "is not building this code"},
     [STANCE_BLOCKED] = {"blocked", "is blocked"},
-    [STANCE_HELD] = {"held", "is held"},
+    [STANCE_AWAITS_ANSWER] = {"held", "is held"},
     [STANCE_STOPPED] = {"stopped", "has stopped its build"},
     [STANCE_SWITCHED] = {"switched", NULL},
 };

@@ -10,7 +10,7 @@
 //   builds the same version and code                      BUILDING     waits
 //   has no owner, or one that has not reported lately     UNKNOWN      waits
 //   builds something else, or nothing                     LACKING      waits
-//   has a build that is held, blocked or stopped          that state   waits
+//   awaits an answer, is blocked or has stopped           that state   waits
 //
 // The first switchover on disk is the decision. It is stored with the switch's id, so whoever owns
 // that shard later still makes the others follow. Nothing else is stored: after a crash or a
@@ -18,8 +18,8 @@
 //
 // A shard that has switched while another abstained, or that runs the version for a reason such as
 // a lost database, makes no other follow, since that one may have objections that nobody has seen.
-#ifndef LEAT_JOBS_REBUILD_SHARD_AGREEMENT_H
-#define LEAT_JOBS_REBUILD_SHARD_AGREEMENT_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_SHARD_AGREEMENT_H
+#define LEAT_JOBS_DEPLOY_REBUILD_SHARD_AGREEMENT_H
 
 #include "runtime/base/buf.h"
 
@@ -31,7 +31,7 @@ enum shard_stance {
     STANCE_UNKNOWN,
     STANCE_LACKING,
     STANCE_BLOCKED,
-    STANCE_HELD,
+    STANCE_AWAITS_ANSWER,
     STANCE_STOPPED,
     STANCE_SWITCHED,
     STANCES,

@@ -2,13 +2,13 @@
 //
 // Refuses a change in place that would leave old rows in a topic or sink, because no correction
 // (output_handover.h) can reach them.
-#ifndef LEAT_JOBS_REBUILD_STALE_OUTPUTS_H
-#define LEAT_JOBS_REBUILD_STALE_OUTPUTS_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_STALE_OUTPUTS_H
+#define LEAT_JOBS_DEPLOY_REBUILD_STALE_OUTPUTS_H
 
 #include "projections/jobfile.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 
-// Whether the job has outputs that hold rows by key, and so get corrections after a change.
+// Whether the job has outputs that have rows by key, and so get corrections after a change.
 bool outputs_are_corrected(const struct plan *p);
 // Whether it has such outputs, and the database at `path` has been used.
 bool stale_outputs_can_occur(const struct plan *p, const char *path);

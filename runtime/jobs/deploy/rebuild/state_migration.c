@@ -222,7 +222,7 @@ struct state_migration *state_migration_start(const struct job_host *host, const
     const char *data_dir = host->data_dir;
     struct state_migration *c = heap_alloc(sizeof *c);
 
-    ASSERT(from != p->version);
+    ASSERT(from != p->version); // invariant 2
     *c = (struct state_migration){.plan = p,
                                   .from = from,
                                   .backend = host->home,

@@ -13,8 +13,8 @@
 // After a migration, each table and operator has counted every record below the old version's
 // offsets exactly once, and the new version resumes there. The final rename is the commit point:
 // after a crash before it, the migration starts over.
-#ifndef LEAT_JOBS_REBUILD_STATE_MIGRATION_H
-#define LEAT_JOBS_REBUILD_STATE_MIGRATION_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_STATE_MIGRATION_H
+#define LEAT_JOBS_DEPLOY_REBUILD_STATE_MIGRATION_H
 
 #include "runtime/jobs/broker_backend.h"
 

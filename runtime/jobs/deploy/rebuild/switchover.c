@@ -45,7 +45,7 @@ static enum switchover_do conclude(struct switchover *h, const struct switchover
         h->state = SWITCHOVER_SWITCHING;
         return SWITCHOVER_DO_SWITCH;
     }
-    h->state = h->is_ready ? SWITCHOVER_WAITING : SWITCHOVER_HELD;
+    h->state = h->is_ready ? SWITCHOVER_AWAITS_SHARDS : SWITCHOVER_AWAITS_ANSWER;
     h->until_ms = f->now_ms + SWITCHOVER_RECHECK_MS;
     return SWITCHOVER_DO_RESUME;
 }
@@ -76,12 +76,12 @@ enum switchover_do switchover_step(struct switchover *h, const struct switchover
     case SWITCHOVER_QUIESCING:
     case SWITCHOVER_CATCHING_UP:
         return attempt(h, f);
-    case SWITCHOVER_WAITING:
+    case SWITCHOVER_AWAITS_SHARDS:
         ASSERT(h->is_ready);
         if (!f->awaits_shards || (f->has_new_errors && !f->accepted && f->now_ms >= h->until_ms))
             return begin_attempt(h, f);
         return SWITCHOVER_DO_NOTHING;
-    case SWITCHOVER_HELD:
+    case SWITCHOVER_AWAITS_ANSWER:
         if (f->follows)
             return begin_attempt(h, f);
         if (f->accepted || f->recheck)

@@ -1,19 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state machine for the switchover from one version of a job to another. No I/O.
-//
-//   state        the old version    the new version  event                         next state
-//   BUILDING     runs               shadow mode      the new one has caught up     QUIESCING
-//   QUIESCING    drains its outbox  shadow mode      the old one is quiesced       CATCHING_UP
-//   CATCHING_UP  is halted          catches up       the versions agree            SWITCHING
-//                                                    the versions differ           HELD
-//                                                    another shard is not ready    WAITING
-//   HELD         runs               shadow mode      a user accepts or retries     BUILDING
-//                                                    another shard has switched    QUIESCING
-//   WAITING      runs               shadow mode      the other shards are ready    QUIESCING
-//                                                    more records have failed      QUIESCING
-//                                                    a user holds the switch       BUILDING
-//   SWITCHING    is halted          is halted        the switch is on disk
+// jobs/deploy/deploy.h has the table of its states.
 //
 // The old version is paused only briefly. It resumes after a timeout, or if it has outputs that
 // cannot be published. The state is then BUILDING, and the next attempt has twice the timeout.
@@ -23,15 +11,12 @@
 // Before a switchover, snapshots of both versions' tables are compared. If that does not finish at
 // once, both versions resume, and the next attempt begins when the comparison has ended.
 //
-// The shards of a job switch together (shard_agreement.h). A shard is ready from WAITING until an
-// attempt is held or abandoned. Its further attempts do not compare the tables again, so that the
-// shards run different versions only briefly. Once another shard has switched, no difference holds
-// this one.
-//
-// The switchover state is kept in memory only. After a crash before the switch is on disk, the old
-// version still runs, and the new version resumes shadow mode from its own last commit.
-#ifndef LEAT_JOBS_REBUILD_SWITCHOVER_H
-#define LEAT_JOBS_REBUILD_SWITCHOVER_H
+// The shards of a job switch together (shard_agreement.h). A shard is ready from AWAITS_SHARDS
+// until an attempt has objections or is abandoned. Its further attempts do not compare the tables
+// again, so that the shards run different versions only briefly. Once another shard has switched,
+// no objection stops this one.
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_SWITCHOVER_H
+#define LEAT_JOBS_DEPLOY_REBUILD_SWITCHOVER_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,8 +32,8 @@ enum switchover_state {
     SWITCHOVER_BUILDING,
     SWITCHOVER_QUIESCING,
     SWITCHOVER_CATCHING_UP,
-    SWITCHOVER_HELD,
-    SWITCHOVER_WAITING,
+    SWITCHOVER_AWAITS_ANSWER,
+    SWITCHOVER_AWAITS_SHARDS,
     SWITCHOVER_SWITCHING,
 };
 

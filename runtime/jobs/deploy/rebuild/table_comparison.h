@@ -2,8 +2,8 @@
 //
 // Runs the comparison of two versions' tables (table_diff.h) on a thread of its own, so that the
 // old version can continue while large tables are read. The functions are for the main thread.
-#ifndef LEAT_JOBS_REBUILD_TABLE_COMPARISON_H
-#define LEAT_JOBS_REBUILD_TABLE_COMPARISON_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_TABLE_COMPARISON_H
+#define LEAT_JOBS_DEPLOY_REBUILD_TABLE_COMPARISON_H
 
 #include "runtime/base/buf.h"
 #include "runtime/plan/plan.h"

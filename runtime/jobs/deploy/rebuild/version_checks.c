@@ -6,6 +6,7 @@
 #include "projections/state/stored_state_reader.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/deploy/primary_version_position.h"
+#include "runtime/engine/run/run_event_time.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_get.h"
@@ -87,4 +88,41 @@ int version_checks_run(const struct version_changes *c, struct comparison *outpu
     out->uncompared_line = find_uncompared_line(c, outputs);
     out->lacks_deadlines = lacks_deadlines(c, primary);
     return find_skipped_entity(c, primary, out, e);
+}
+
+// --- missed ticks ---
+
+static bool feeds_state(const struct lineage *l, int node)
+{
+    bool *reached = arena_zalloc(l->arena, (size_t)l->n);
+
+    reached[node] = true;
+    lineage_spread(l, reached);
+    for (int i = 0; i < l->n; i++)
+        if (reached[i] && lineage_has_state(l, i))
+            return true;
+    return false;
+}
+
+int version_checks_note_missed_ticks(const struct lineage *l, struct store *own, struct db *primary,
+                                     struct err *e)
+{
+    struct stored_state_reader r = stored_state_reader_of(primary);
+    int rc = 0;
+
+    for (int i = 0; i < l->plan->n_nodes && rc >= 0; i++) {
+        const struct plan_node *n = &l->plan->nodes[i];
+        int64_t last = 0, due = INT64_MAX; // the primary version may lack this clock
+
+        if (n->kind != NODE_EVERY || !feeds_state(l, i))
+            continue;
+        struct number_key key = NUMBER(LAST_TICK, n->id);
+
+        rc = r.state.number_get(&r.state, key, &due, e);
+        if (rc >= 0)
+            rc = own->ops->number_get(own, key, &last, e);
+        if (rc == 1 && due - n->every.interval_ms > last)
+            return own->ops->number_put(own, NUMBER(MISSED_TICKS), n->line, e);
+    }
+    return rc < 0 ? rc : 0;
 }

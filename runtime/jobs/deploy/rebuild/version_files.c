@@ -70,7 +70,7 @@ int version_files_begin(const char *data_dir, const struct plan *p, int from, st
     job_roles_read(data_dir, plan_instance(p), &roles);
     if (roles.of[JOB_RUNS] == 0)
         roles.of[JOB_RUNS] = roles.of[JOB_ANSWERS] = from;
-    if (roles.of[JOB_RUNS] != from)
+    if (roles.of[JOB_RUNS] != from) // invariant 2
         rc = err_set(e, LEAT_ESTOPPED, "version %d no longer runs: reload the job", from);
     else if (roles.draft != p->version || !was_made_for(p, path))
         rc = drop_draft(data_dir, plan_instance(p), &roles, e);
@@ -91,7 +91,9 @@ bool version_files_is_draft(const char *data_dir, const struct plan *p)
 
 int version_files_drop_draft(const char *data_dir, const struct plan *p, struct err *e)
 {
-    ASSERT(version_files_is_draft(data_dir, p));
+    if (!version_files_is_draft(data_dir, p)) // invariant 11
+        return err_set(e, LEAT_EIO, PATH_JOB_ROLES " cannot be read, or has no draft %d", data_dir,
+                       plan_instance(p), p->version);
     return delete_version(data_dir, plan_instance(p), p->version, e);
 }
 

@@ -3,8 +3,8 @@
 // Maintains a job's directory during a rebuild. Its file `versions` (job_path.h) lists the versions
 // that run, are being built or are kept. A version's files are deleted before its entry, so a crash
 // leaves no orphans. Files that never had an entry are left alone.
-#ifndef LEAT_JOBS_REBUILD_VERSION_FILES_H
-#define LEAT_JOBS_REBUILD_VERSION_FILES_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_VERSION_FILES_H
+#define LEAT_JOBS_DEPLOY_REBUILD_VERSION_FILES_H
 
 #include "runtime/datadir/job_path.h"
 #include "runtime/plan/plan.h"
@@ -29,7 +29,7 @@ int version_files_switch(const char *data_dir, const struct plan *p, int from, b
 // is a version that the user has rolled back, or 0.
 int version_files_end_build(const char *data_dir, const char *job, int declined,
                             struct err *e) LEAT_CHECKED;
-// Does the same, but keeps the records of a hold and of a rollback.
+// Does the same, but keeps the records of --hold and of a rollback.
 int version_files_drop_build(const char *data_dir, const char *job, struct err *e) LEAT_CHECKED;
 // Deletes an old job version once it has been kept for the time that rebuild.keep sets. A job
 // with automatic versions keeps only the one that has run last.

@@ -1,5 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/deploy/deployment.h"
+//
+// Automatic versions: turns an edit into a numbered version, which the rest of leat then deploys
+// like any other. The result is the code with a stamp (scripts/code_items.h). It only reads the
+// shard's directory, so a server may be running.
+//
+//   the code                          the stamp
+//   is that of a job that is new      version 1
+//   equals that of the running build  that build's
+//   equals the running code           that code's, so applying it also ends any build
+//   is anything else                  the method of edit_verdict.h; the running number for a change
+//                                     in place, or else the highest plus one
+//
+// A rollback takes the code that the running one has replaced. If that has run in a database which
+// is still kept and can catch up, the method is METHOD_BACK. Otherwise it is deployed as an edit.
+// During a build, a rollback takes the running code.
+#include "runtime/jobs/deploy/deploy.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -15,7 +30,6 @@
 #include "runtime/jobs/deploy/deployed_code.h"
 #include "runtime/jobs/deploy/rebuild/operator_ids.h"
 #include "runtime/jobs/restore/position_file.h"
-#include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/jobs/deploy/retained_input_ranges.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -493,7 +507,7 @@ int deployment_decide(struct deployment *out, const struct deployment_request *r
     }
     out->keeps_code = s->roles.retired == 0 && out->version == out->runs &&
                       is_same_code(buf_bytes(&out->code), s->running, true);
-    ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0));
+    ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0)); // invariant 7
     arena_deinit(&s->arena);
     heap_free(s);
     return rc;
