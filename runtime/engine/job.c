@@ -210,9 +210,9 @@ int job_get_ready(struct job *j, struct err *e)
         rc = restore_decision_load(j, e);
     if (rc == 0)
         rc = schemas_register(j->run.schemas, e);
-    if (rc == 0 && !j->mode.suppresses_outputs)
+    if (rc == 0 && !j->mode.suppresses_output)
         rc = job_outputs_open(j, &about, e);
-    if (rc == 0 && !j->mode.suppresses_outputs)
+    if (rc == 0 && !j->mode.suppresses_output)
         rc = detect_promotion(j, e);
     if (rc == 0)
         rc = kept_records_load(j, e);
@@ -473,7 +473,7 @@ void job_publish_held(struct job *j, int64_t ms)
 {
     const struct relay *r = &j->relay;
 
-    if (r->n_holds == 0 || r->unclaimed || j->mode.suppresses_outputs ||
+    if (r->n_holds == 0 || r->unclaimed || j->mode.suppresses_output ||
         (j->state == JOB_STOPPED && j->why.code != LEAT_ESTOPPED))
         return;
     (void)!commit_gate_wait(r->gate, r->holds[r->n_holds - 1].ticket, ms, NULL);
@@ -533,8 +533,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (j->state == JOB_STOPPED) {
         if (rest_in_force(j) != 0)
             rest_stopped(j);
-        else if (j->why.code == LEAT_ESTOPPED && j->relay.n_holds > 0 &&
-                 !j->mode.suppresses_outputs)
+        else if (j->why.code == LEAT_ESTOPPED && j->relay.n_holds > 0 && !j->mode.suppresses_output)
             relay_rest(j); // its last outputs were not confirmed when it stopped
         inputs_report_confirmed(&j->in);
         *e = j->why;
@@ -545,7 +544,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     progress_tracker_begin_turn(j);
     rc = turn_step(j, &stepped, &wait, e);
     position_recorder_amend(j, 0);
-    if (rc == LEAT_ESTOPPED && !j->mode.suppresses_outputs)
+    if (rc == LEAT_ESTOPPED && !j->mode.suppresses_output)
         relay_rest(j);
     inputs_report_confirmed(&j->in);
     t->worked = stepped || step_repeats(j->outcome);
@@ -556,7 +555,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     j->has_new_commit = false;
     if (rc == 0 && j->nothing_left && !stepped)
         rc = lost_database_finish(j, e);
-    if (rc == 0 && !j->mode.suppresses_outputs)
+    if (rc == 0 && !j->mode.suppresses_output)
         rc = turn_relay(j, stepped, &t->worked, e);
     if (rc == LEAT_ESTOPPED && restore_decision_answer(j, e)) {
         t->wait_ms = 0;

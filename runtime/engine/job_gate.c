@@ -13,7 +13,7 @@ void job_gate_start(struct job *j)
     j->in.gate = gate;
     relay_set_gate(&j->relay, gate);
     j->gate.catch_up =
-        gate != NULL && !j->mode.suppresses_outputs ? CATCH_UP_UNMARKED : CATCH_UP_DONE;
+        gate != NULL && !j->mode.suppresses_output ? CATCH_UP_UNMARKED : CATCH_UP_DONE;
     job_gate_raise_barrier(j);
 }
 

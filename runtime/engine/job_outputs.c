@@ -24,7 +24,7 @@ int job_outputs_open(struct job *j, const struct override_context *about, struct
 {
     struct publisher *p = j->config.publisher;
 
-    ASSERT(!j->mode.suppresses_outputs); // invariant 1 of jobs/deploy/deploy.h
+    ASSERT(!j->mode.suppresses_output); // invariant 1 of jobs/deploy/deploy.h
     routed_topics_restore(&j->run.out, j->store, p);
     int rc = j->relay.unclaimed ? lost_database_load(j, e) : 0;
     if (rc == 0 && j->relay.unclaimed)

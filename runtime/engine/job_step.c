@@ -59,7 +59,7 @@ int job_abort(struct job *j, struct err *e)
         j->ticks[i].known = false;
     j->kept.needs_review = !j->mode.dictates_steps && (job_may_keep_records(j) || j->just_promoted);
     rc = parking_load(&j->parking, e); // parked records may hold watermarks
-    if (rc == 0 && !j->mode.suppresses_outputs)
+    if (rc == 0 && !j->mode.suppresses_output)
         rc = pending_log_load_suppressed(&j->run, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_load(j, e);

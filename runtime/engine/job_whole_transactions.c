@@ -75,8 +75,7 @@ void whole_begin_step(struct job *j)
     w->n_spills = 0;
     w->newest = INT64_MIN;
     w->boundary = w->part_start = 0;
-    for (int i = 0; i < j->in.n_parts && !j->mode.suppresses_outputs && !j->mode.dictates_steps;
-         i++)
+    for (int i = 0; i < j->in.n_parts && !j->mode.suppresses_output && !j->mode.dictates_steps; i++)
         w->enabled = w->enabled || has_transactions(&j->in.parts[i]);
 }
 

@@ -723,7 +723,7 @@ struct job_mode shadow_mode(struct shadow_hooks *hooks)
                              .keeps = hooks->keeps_at != NULL ? keeps : NULL,
                              .action_of = action_of,
                              .poll_ms = SHADOW_POLL_MS,
-                             .suppresses_outputs = true,
+                             .suppresses_output = true,
                              .init_inputs = init_inputs,
                              .poll = poll_primary,
                              .bound_input = bound_input,

@@ -34,10 +34,10 @@ struct parking_again;
 struct plan_input;
 
 struct job_mode {
-    void *arg;               // the mode's own state
-    const int64_t *now;      // the clock for ticks and event time; NULL: the job's wall clock
-    int64_t poll_ms;         // the polling interval of an idle job; 0: the job's default
-    bool suppresses_outputs; // the job neither opens its output topics nor publishes to them
+    void *arg;              // the mode's own state
+    const int64_t *now;     // the clock for ticks and event time; NULL: the job's wall clock
+    int64_t poll_ms;        // the polling interval of an idle job; 0: the job's default
+    bool suppresses_output; // the job neither opens its output topics nor publishes to them
     // Whether the mode decides the step boundaries. Each job_turn then runs one step, of any size
     // that a step can have, and the mode sets the idleness data in `j->silence`.
     bool dictates_steps;

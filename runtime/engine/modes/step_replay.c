@@ -323,8 +323,8 @@ static void set_idleness(struct job *j)
             w->idle = w->idle && w->newest == WATERMARK_NONE;
         }
     t->now = idleness_replay(&j->in, silence, j->now);
-    j->mode.now = &t->now; // turn() resets `now` and `suppresses_outputs` afterwards
-    j->mode.suppresses_outputs = t->now != j->now || t->span->outcomes->n > 0;
+    j->mode.now = &t->now; // turn() resets `now` and `suppresses_output` afterwards
+    j->mode.suppresses_output = t->now != j->now || t->span->outcomes->n > 0;
     if (t->observer != NULL && t->observer->eager)
         j->careful_left = INT64_MAX;
     if (look_ahead(t, 0))
@@ -424,7 +424,7 @@ static int turn(struct step_replay *t, struct err *e)
     int rc = job_turn(j, t->span->now, &result, e);
     bool committed = j->commits > commits;
     j->mode.now = NULL;
-    j->mode.suppresses_outputs = false;
+    j->mode.suppresses_output = false;
     for (bool moved = true; rc == 0 && moved;) { // publish what job_turn left in the outbox
         moved = false;
         rc = relay_turn(&j->relay, j->ran, &moved, e);

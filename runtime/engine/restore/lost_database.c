@@ -463,7 +463,7 @@ void lost_database_begin(struct job *j)
     if (j->config.deadline_history == NULL)
         j->config.deadline_history = &x->history;
     j->mode = shadow_mode(&x->shadow);
-    j->mode.suppresses_outputs = false;
+    j->mode.suppresses_output = false;
     j->mode.parked = NULL;
     j->mode.take_outputs = NULL;
     j->mode.init_inputs(j);

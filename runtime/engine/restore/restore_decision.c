@@ -170,7 +170,7 @@ bool restore_decision_answer(struct job *j, struct err *why)
     if (!is_decided(j, why) && is_caused_by_restore(j, why))
         advise(why);
     if (!is_decided(j, why) || !(outputs || inputs) ||
-        (j->mode.suppresses_outputs && lost_database_position(j) == NULL))
+        (j->mode.suppresses_output && lost_database_position(j) == NULL))
         return false;
     int rc = job_abort(j, &e);
     if (rc == 0)

@@ -454,7 +454,7 @@ int backfill_act(struct job *j, const struct backfill_request *r, struct err *e)
             q = &j->sinks->queues[i];
     if (q == NULL)
         return err_set(e, LEAT_ENOTFOUND, "job %s has no sink %s", j->plan->job, r->sink);
-    if (j->mode.suppresses_outputs || job_is_at_rest(j))
+    if (j->mode.suppresses_output || job_is_at_rest(j))
         return err_set(e, LEAT_EBUSY, "job %s is switching over to another version: try again",
                        j->plan->job);
     if (j->state == JOB_STOPPED && !r->cancels)

@@ -79,7 +79,7 @@ int job_sinks_open(struct job *j, struct err *e)
         return 0;
     // A backfill has no sinks, but may keep deliveries for the switchover.
     bool needs_ids =
-        j->config.sinks != NULL || (j->config.mode.suppresses_outputs && j->plan->is_automatic);
+        j->config.sinks != NULL || (j->config.mode.suppresses_output && j->plan->is_automatic);
 
     j->run.deliveries = delivery_buffer_new(j->plan, needs_ids ? &j->in : NULL);
     int rc = load_reused_offsets(j, e);
@@ -239,7 +239,7 @@ int job_sinks_write(struct job *j, struct err *e)
     struct job_sinks *all = j->sinks;
     struct delivery_store *s = j->store->deliveries;
 
-    if (all == NULL || j->mode.suppresses_outputs)
+    if (all == NULL || j->mode.suppresses_output)
         return 0;
     all->writing = true;
 
@@ -308,7 +308,7 @@ int job_sinks_prepare_action(struct job *j, struct err *e)
 {
     bool has_results = false;
 
-    if (j->sinks == NULL || j->mode.suppresses_outputs)
+    if (j->sinks == NULL || j->mode.suppresses_output)
         return 0;
     for (size_t i = 0; i < j->sinks->n; i++)
         has_results |= j->sinks->queues[i].scheduler.n_results > 0;
@@ -342,7 +342,7 @@ static bool is_confirmed(struct job *j)
 
 static bool is_active(const struct job *j)
 {
-    return j->sinks != NULL && j->ready && !j->mode.suppresses_outputs && j->state != JOB_STOPPED;
+    return j->sinks != NULL && j->ready && !j->mode.suppresses_output && j->state != JOB_STOPPED;
 }
 
 // Tests whether the sink may get requests, as far as the job is concerned.

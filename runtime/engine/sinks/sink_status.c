@@ -27,7 +27,7 @@ static bool is_full(const struct sink_queue *q)
 // parked, a pull sink does not start, and no other version can take over.
 static bool limits_apply(const struct job *j)
 {
-    return j->sinks != NULL && !j->mode.suppresses_outputs && !j->just_promoted;
+    return j->sinks != NULL && !j->mode.suppresses_output && !j->just_promoted;
 }
 
 bool job_sinks_are_full(const struct job *j, struct err *why)
@@ -131,7 +131,7 @@ void job_sinks_report(struct job *j, struct job_status *s)
         pthread_mutex_lock(&j->lock);
         j->sinks->status[i] = status;
         pthread_mutex_unlock(&j->lock);
-        if (j->mode.suppresses_outputs)
+        if (j->mode.suppresses_output)
             continue;
         s->parked += q->row.parked + q->row.retrying;
         s->parked_final += q->row.parked;
@@ -155,7 +155,7 @@ int job_sink_request(struct job *j, const char *sink, enum mirror_request reques
 int job_sink_repair(struct job *j, const char *sink, const struct job_transaction *record,
                     struct mirror_status *out, struct err *e)
 {
-    if (j->mode.suppresses_outputs || job_is_at_rest(j))
+    if (j->mode.suppresses_output || job_is_at_rest(j))
         return err_set(e, LEAT_EBUSY, "the job is switching over to another version");
     int rc = job_sink_request(j, sink, MIRRORS_COMPARE, out, e); // so that no refusal is recorded
     if (rc >= 0)

@@ -147,8 +147,9 @@
 //     when query indexes are created at its first catch-up (projections/tables/deferred_indexes.h)
 //   that a switch asks?
 //     handover_objections (handover.h) lists the objections, and conclude (switchover.c) waits if
-//     there is one. Without RULE_CHANGE_CHECKS, those of add_risks are only warnings. One that an
-//     accepted question has covered is dropped. The evidence is from build_report (shadow_host.c):
+//     there is one. Before the edition with RULE_CHANGE_CHECKS, some (such as those of add_risks)
+//     are only warnings. One that an accepted question has covered is dropped (drop_accepted). The
+//     evidence, most of which build_report (shadow_host.c) gathers, is about:
 //     differing outputs and tables   output_comparison.h; table_comparison.h, which runs
 //                                    projections/deploy/table_diff.h
 //     lost input                     input_gaps.h, projections/deploy/missing_state.h

@@ -127,7 +127,7 @@ static int given_job(void **state)
     open_job(&f, (struct job_mode){.arg = &f,
                                    .now = &f.now,
                                    .poll_ms = 70,
-                                   .suppresses_outputs = true,
+                                   .suppresses_output = true,
                                    .poll = on_poll,
                                    .bound_input = on_bound_input,
                                    .idle = on_idle,

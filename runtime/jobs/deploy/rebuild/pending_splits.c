@@ -159,7 +159,7 @@ static int may_be_merged(const struct firing_bounds *z, struct pending_table *t,
     int64_t old_gap = z->was.stored.size_ms, reached = z->was.fired_until[0];
     bool is_longer = z->is.stored.size_ms > old_gap;
 
-    // With a later bound, sessions count as unpublished by their time, whatever the old version has.
+    // With a later bound, sessions are unpublished by their time, whatever the old version has.
     if (fate == FATE_PUBLISHED && !(is_longer && z->is.fired_until[0] > reached))
         return 0;
     if (!is_longer && z->was.follows_parked) // the session may begin with a parked record
