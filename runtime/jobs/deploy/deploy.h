@@ -174,9 +174,16 @@
 //   what a rollback returns to?      server_go_back (server/deploy/deploy_job_versions.c); with
 //                                    automatic versions, decide_rollback (deploy.c)
 //
-// The commands and routes are in cli/deploy and api/deploy, and server/deploy/deploy_commands.c
-// runs them. deploy_preview.h serves `leat plan`, and rehearsed_switch.h serves `leat test`.
-// jobs/hosted_job.c starts a version, and scripts/code_items.h stores its stamp.
+// The commands and routes are in cli/deploy and api/deploy. server/deploy/deploy_commands.c runs
+// them, and deploy_report.h there describes the results. jobs/hosted_job.c starts a version, and
+// scripts/code_items.h stores its stamp. deploy_preview.h, preview_text.h and
+// external_cluster_preflight.h serve `leat plan`, and rehearsed_switch.h serves `leat test`.
+//
+// The other files support those above. Pending items are matched with operator_successors.h and
+// old_timers.h, logged by engine/deploy/pending_log.h, and stored by shadow_pending_items.h. That
+// is in projections/deploy, as are these: change_refusal.h words a refusal; check_rows.c and
+// debezium_backfill.h test and fill new columns; protobuf_names.h finds renamed fields; view_diff.h
+// and view_outputs.h publish a changed view; current_rows.h and version_pair_databases.h read rows.
 #ifndef LEAT_JOBS_DEPLOY_DEPLOY_H
 #define LEAT_JOBS_DEPLOY_DEPLOY_H
 
