@@ -356,7 +356,7 @@ static int mark_if_suppressed(struct parking *p, int64_t id, struct err *e)
 {
     struct pending_scope scope = p->run->pending->scope;
 
-    if (!scope.drops && !scope.spends)
+    if (!scope.drops && !scope.is_published)
         return 0;
     return p->store->ops->number_put(p->store, NUMBER(PUBLISHED, .a = id), PUBLISHED_OUTPUTS, e);
 }
@@ -524,11 +524,11 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     p->overtaken = false;
     p->blocker = 0;
     p->may_overwrite = overwrite != 0 || bytes_eq_str(row->entry, COMMANDS_ENTRY);
-    p->run->out.spent = (published & PUBLISHED_OUTPUTS) != 0;
-    if (p->run->out.spent)
+    p->run->out.is_published = (published & PUBLISHED_OUTPUTS) != 0;
+    if (p->run->out.is_published)
         pending_log_begin_retry(p->run);
     why.code = rc = again->rerun(again->arg, row, &why);
-    p->run->out.spent = p->may_overwrite = false;
+    p->run->out.is_published = p->may_overwrite = false;
     if (rc != 0 && class_of(rc) == 0) {
         if (e != NULL)
             *e = why;
