@@ -162,7 +162,7 @@ class ShopCase(unittest.TestCase):
         done = leat("deploy", self.save(shop), *options, *self.where(), code=None)
         self.assertEqual(done.code, code, f"{done}\n{self.servers[0].trace()[-3000:]}")
         self.shop = shop if code == 0 else self.shop
-        return done.out + done.err
+        return done.out if "--json" in options else done.out + done.err
 
     def roll_back(self, to, *options, code=0):
         done = leat("rollback", "shop", *options, *self.where(), code=code)
