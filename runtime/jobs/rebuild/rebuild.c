@@ -33,7 +33,8 @@ struct rebuild {
     struct hosted_job *next;           // the new version while in shadow mode, or NULL
     struct state_migration *migration; // copies old state into the new version, or NULL
     int from;
-    bool back, accepted, hold, switched;
+    bool back, accepted, hold;
+    _Atomic bool switched; // the routes read it too
     struct rebuild_pause pause;
     _Atomic int64_t old_lag; // the old version's lag, as the new one has last seen it; -1: unknown
     bool old_paused;         // the old version only serves queries

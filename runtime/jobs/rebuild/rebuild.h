@@ -54,7 +54,7 @@ int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err
 // Creates a job with the new version's plan, but does not start it.
 struct hosted_job *rebuild_successor(struct rebuild *r);
 
-// These four functions return false for a NULL rebuild.
+// These four functions return false for a NULL rebuild. The first is thread-safe.
 bool rebuild_is_active(const struct rebuild *r);
 bool rebuild_is_rollback(const struct rebuild *r);
 bool rebuild_has_stopped(const struct rebuild *r);
