@@ -137,7 +137,9 @@ class Reading(Fixture):
                 self.assertEqual(self.server.request(verb, path, body).json["code"], "needs-shard")
                 self.assertIn("0 to 2", self.server.request(verb, path + "?shard=3", body).body)
                 if verb == "GET":
-                    self.assertEqual(self.server.get(path + "?shard=2").status, 200)
+                    answer = self.server.request(verb, path + "?shard=2",
+                                                 token=name == "get_job_deployment")
+                    self.assertEqual(answer.status, 200)
         self.assertIn('"erasures":[]',
                       leat("purge", "shop", "--export", "--data", self.server.data).out)
         for shard in range(SHARDS):

@@ -150,9 +150,9 @@ class Anywhere:
 
 
 class Local(Case):
-    def deploy(self, fail="", **env):
+    def deploy(self, fail=""):
         self.server = Server("--topic", f"in={SHARDS}", "--shards", f"sums={SHARDS}",
-                             env=ENV | env | {"LEAT_FAIL": fail}, settings="return { sql = true }")
+                             env=ENV | {"LEAT_FAIL": fail}, settings="return { sql = true }")
         self.server.args.append(self.server.file("sums.lua", self.code(1)))
         self.enterContext(self.server)
         self.send(1)
@@ -252,9 +252,11 @@ class OneProcess(Anywhere, Local):
 
 class Controls(Local):
     def test_shards_that_switch_alone_fail_merged_queries(self):
-        self.deploy("shards_switch_alone", LEAT_SWITCH_WAIT_MS="200")
+        self.deploy("shards_switch_alone")
         self.hold_one_shard()
-        self.assertIn("answers from version 1", str(self.ask()))
+        merged = self.server.request("POST", "/v1/jobs/sums/sql", {
+            "sql": "select total from totals", "merge": "select * from rows", "timeout": "1s"})
+        self.assertIn("answers from version 1", merged.body)
 
     def test_a_merge_that_does_not_wait_fails(self):
         self.mix_versions(",merge_does_not_wait")
