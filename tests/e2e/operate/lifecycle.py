@@ -169,8 +169,8 @@ class Starts(Lifecycle):
         self.fill()
         self.server.terminate()
         gone = self.server.file("gone.lua", 'job "shop" { version = 1 }\nfrom "in" :to "copy"\n')
-        self.start_stopped("table orders was removed from the job. Put it back, or restart the "
-                           "server with --drop-removed", gone)
+        self.start_stopped("table orders was removed from the job. Put it back, or start, reload "
+                           "or deploy it with --drop-removed", gone)
         self.server.args[:] = [gone, "--topic", "in=1", option]
         self.server.start()
         self.server.terminate()
