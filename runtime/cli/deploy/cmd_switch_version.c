@@ -124,7 +124,7 @@ static void print_comparison(struct api_client *r, struct value rebuild)
     if (number(r, c, "not_compared") > 0)
         printf("  shadow outputs not compared: %lld\n", number(r, c, "not_compared"));
     if (number(r, c, "owed") > 0)
-        printf("  outputs that version %lld owes, to publish at the switchover: %lld\n", from,
+        printf("  outputs that version %lld lacks, to publish at the switchover: %lld\n", from,
                number(r, c, "owed"));
     if (number(r, c, "accepted_parked") > 0)
         printf("  parked records that version %lld accepts, to retry after the switchover: %lld\n",
