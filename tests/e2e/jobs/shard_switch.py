@@ -171,6 +171,7 @@ class Local(Case):
         self.save(2)
         self.crash_in("switch")
         self.restart(DEAF)
+        self.until("the other two wait", lambda: sum("awaits" in s for s in self.states()) == 2)
         self.assertEqual(sorted(self.running()), [1, 1, 2])
         self.send(0)
         self.restart(fail)
