@@ -223,6 +223,8 @@ static int has_suppressed(const char *id, struct db *db, struct err *e)
     struct stored_state_reader r = stored_state_reader_of(db);
     int64_t count;
 
+    if (id[0] == 0) // an added operator has no old id
+        return 0;
     return r.state.number_get(&r.state, NUMBER(SUPPRESSED_COUNT, id), &count, e);
 }
 
