@@ -2,7 +2,7 @@
 //
 // State machine replication of the metadata: two brokers on a log that the test controls.
 //
-//   test_broker_metadata_log record DIR    writes a sample for tests/golden/cluster
+//   test_broker broker_metadata_log record DIR    writes a sample for tests/golden/cluster
 #include "tests/unit/broker/broker_fixture.h"
 
 #include <sched.h>
