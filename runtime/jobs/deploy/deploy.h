@@ -17,9 +17,12 @@
 //              runs at once and publishes everything. The old database serves queries until the
 //              new one has caught up.
 //
-// The author chooses between the first way and the others by changing `version`. A job of edition 5
-// without `version` has automatic versions: deployment_decide chooses a method and a number, and
-// adds them to the code as its *stamp*. From there on it is deployed like any other.
+// The user chooses between the first way and the others by changing `version`. From edition 5 of
+// the job language (plan/editions/editions.h), a job without `version` has automatic versions:
+// deployment_decide chooses a method and a number, and adds them to the code as its *stamp*.
+//
+// The outputs of shadow mode are compared and then discarded, even those that the old code never
+// produced. Only *unpublished* outputs and *corrections* (see below) are published after a switch.
 //
 // TERMS. Older words that released names, stored names and failpoints keep are in brackets.
 //
@@ -32,30 +35,34 @@
 //   question         What a user must accept before an automatic version is deployed at all.
 //   objection        A difference or a risk that is found after a build. The switch then *waits
 //                    for an answer* ["held"], which is --accept. --hold is an objection on request.
-//   pending item     A timer, deadline, buffered record, open window or unmatched join record.
-//   unpublished      An output of the shadow whose record or pending item the primary has yet to
-//                    run. It is stored, and published after the switch ["owed", _leat_owed].
-//   unprocessed      Said of the cause of an item, if the primary has yet to run that ["debt"].
+//   pending item     A timer, deadline, buffered record, open window or unmatched join record. Its
+//                    *fate* at a switch is to continue, or to be suppressed, published or lost.
+//   unprocessed      A record that the primary still has parked, or an item that it has yet to
+//                    fire. An item that either has set has an *unprocessed cause* ["debt"].
+//   unpublished      An output that the shadow has produced from an unprocessed record or item. It
+//                    is stored, and published after the switch ["owed", _leat_owed].
 //   suppressed       An item that will fire without outputs, since the old version has published
 //                    them ["muted"]. A parked record can be *already published* too ["spent"].
-//   firing bound     The latest item time that an operator has acted on, such as the watermark less
-//                    the grace. It is not the bound for late records of engine/horizon.h.
+//   firing bound     The event time up to which an operator has fired its items. For windows, it is
+//                    the watermark minus the grace period. engine/horizon.h has a different bound.
 //   kept record      One that the shadow parks only because the primary has it parked.
 //   correction       An upsert or tombstone that takes a keyed topic or sink from the old code's
 //                    rows to the new code's.
 //   draft; sketch    A version's database that has never run; the summary of a plan for comparing.
+//   spool            The file that buffers rows from PostgreSQL until the job has processed them.
 //
 // STATES of a rebuild (switchover_step), for each shard:
 //
 //   state          old version        new version  event                           next state
 //   BUILDING       runs               shadow mode  it has caught up twice          QUIESCING
 //   QUIESCING      drains its outbox  shadow mode  the old one is quiesced         CATCHING_UP
+//                                                  the attempt times out           BUILDING
 //   CATCHING_UP    is halted          catches up   no objection, or accepted       SWITCHING
-//                                                  the same, and a shard not ready AWAITS_SHARDS
+//                                                  as above, but another shard is  AWAITS_SHARDS
+//                                                  not ready
 //                                                  an objection                    AWAITS_ANSWER
-//                                                  an obstacle, or a slow          BUILDING
-//                                                  comparison of tables
-//   either of those two                            a timeout, first of 3 s         BUILDING
+//                                                  an obstacle, a timeout, or a    BUILDING
+//                                                  slow comparison of tables
 //   AWAITS_ANSWER  runs               shadow mode  a user accepts or retries, or   BUILDING
 //                                                  newly parked records are gone
 //                                                  another shard has switched      QUIESCING
@@ -63,13 +70,18 @@
 //                                                  more records have failed        QUIESCING
 //                                                  a user gives --hold             BUILDING
 //   SWITCHING      is halted          is halted    `versions` is replaced          the end
-//                                                  that has certainly failed       BUILDING
+//                                                  the file was not replaced       BUILDING
 //
+// The new version catches up twice because the old one may get far ahead during the long first
+// pass. An attempt times out after 3 s, which doubles with each failed attempt, up to 48 s. If it
+// is uncertain whether `versions` was replaced, both versions stay halted and the write is retried.
 // An *obstacle*, such as an outbox that cannot be published, blocks the switch even with --accept.
-// At the end the server stops both versions, and starts the new one as it would after a crash. If
-// the new version cannot follow the old one's spool or outboxes, the old one publishes its pending
-// outputs, and then only serves queries for the whole build. An automatic version's build is
-// abandoned if it stops, or if it would wait for an answer while the old version is paused so.
+// At the end the server stops both versions, and starts the new one as it would after a crash.
+//
+// If the two versions cannot share the spool or an outbox table that they read, the old one is
+// *paused*: it publishes its remaining outputs, and then only serves queries for the whole build.
+// The build of an automatic version is abandoned if the new version stops, or if the switch would
+// have to wait for an answer while the old version is paused.
 //
 // INVARIANTS, and the functions that assert them. One marked "error" depends on stored data, so its
 // check returns an error.
@@ -87,22 +99,24 @@
 //    6. No shard switches while another one is not ready, unless one has switched (check_switch).
 //    7. An automatic version recomputes nothing from incomplete input without a question
 //       (edit_verdict_find). A decision always gives a version and its code (deployment_decide).
-//    8. A pending item has one fate. It continues or is suppressed only if the new version still
-//       has it, and is published only if it has fired there. One with an unprocessed cause is never
-//       lost (apply_fate).
+//    8. A pending item has exactly one fate. It continues or is suppressed only if the new version
+//       still has it, and its outputs are published only if it has fired there. An item with an
+//       unprocessed cause is never lost (apply_fate).
 //    9. Unpublished outputs are released only by a version that has just taken over, before its
 //       first input record (unpublished_outputs_release_rest).
 //   10. A change in place is applied whole or refused. One that changes or deletes stored results
 //       needs --from-now or the permission to drop them (upgrade_allowed, error).
 //   11. A build that starts over deletes only a draft (version_files_drop_draft, error).
-//   12. No rollback needs input that has been consumed (rebuild_check_rollback, error).
+//   12. A rollback is refused if the job reads an outbox table whose rows can be read only once:
+//       one in PostgreSQL, or one whose rows it deletes or marks (rebuild_check_rollback, error).
 //
 // WHAT SURVIVES A CRASH, in data/jobs/JOB or in the directory of a shard:
 //
 //   versions       Which version runs, serves queries, is being built, is kept or was rolled back;
-//                  --hold and --accept; the deployment record (datadir/job_path.h). Its atomic
-//                  rename is the commit point of a switch. Before it the old version still runs.
-//                  For shards, the first such rename is the decision, which the others follow.
+//                  --hold and --accept; the *deployment record*, which has a count of deployments
+//                  and the digest of the code to run (datadir/job_path.h). The file's atomic rename
+//                  is the commit point of a switch. Before it the old version still runs. Once one
+//                  shard has renamed its file, the other shards must follow.
 //   N.db           The plan and the code of version N, and _leat_upgrades for changes in place. A
 //                  shadow commits its comparison (_leat_unmatched), its unpublished outputs
 //                  (_leat_owed) and its firings (_leat_pending) with its offsets, and resumes
@@ -145,10 +159,10 @@
 //     what is copied or recomputed   state_migration.h, backfill.h, backfill_firings.h and
 //                                    projections/deploy/copy_unchanged_state.h
 //     when query indexes are created at its first catch-up (projections/tables/deferred_indexes.h)
-//   that a switch asks?
+//   that a switch waits for an answer?
 //     handover_objections (handover.h) lists the objections, and conclude (switchover.c) waits if
-//     there is one. Before the edition with RULE_CHANGE_CHECKS, some (such as those of add_risks)
-//     are only warnings. One that an accepted question has covered is dropped (drop_accepted). The
+//     there is one. In a job older than edition 4 (RULE_CHANGE_CHECKS), some, such as those of
+//     add_risks, are only warnings. drop_accepted drops those that an accepted question covers. The
 //     evidence, most of which build_report (shadow_host.c) gathers, is about:
 //     differing outputs and tables   output_comparison.h; table_comparison.h, which runs
 //                                    projections/deploy/table_diff.h

@@ -11,31 +11,35 @@
 //   class        the kind of a record's own error, such as `lua`. Other errors are the system's
 //   entry        the operator at which a record entered the plan. A retry runs from there again
 //   derived      made by the job itself, such as a window's result or a timer; also called "born"
-//   entity       what can be locked: a record's own key at its entry, a key of an operator with
-//                state, a row of a table, or a key of a published changelog. A "touch" is one use
-//   probe        a second run of a failed record, which is rolled back, to find its entities
+//   resource     what can be locked: a record's own key at its entry, a key of an operator with
+//                state, a row of a table, or a key of a published changelog
+//   tracing      recording which resources each record uses. A "touch" is one such use
+//   probe        a second run of a failed record, which is rolled back, to find its resources
 //   lock owner   a parked record in the lock table. Its rank is its place in arrival order
 //   overtaken    not applied, since a later record wrote what it overwrites, or its row expired
 //   kept         parked without having failed, because of another version of the job
-//   decision     an operator action: a user's retry, overwrite, skip, edit or undo. A "ruling" is
-//                an action on an input, output or sink, which is submitted in the same way
+//   action       an operator action: a user's retry, overwrite, skip, edit or undo. The code calls
+//                it a "decision", or a "ruling" if it is about a whole input, output or sink
 //   dead letter  the copy of a failed record in the topic errors.dead, with its error in headers
 //   suspect      the record that was running when the process crashed
 //
-// Stored and released names use other words. The column `holds`, the rule `row-holds` and the
-// setting hold_constant_keys mean locks. The state `sequence` and the fields `behind` mean blocked,
-// and the outcome `cured` means reprocessed. An outcome's `held_by` is the blocked record that
-// failed next. The number `spent:ID` says what is already published for a record.
+// The code calls a resource an "entity", which is unrelated to the `entity` operator. The column
+// `holds`, the rule `row-holds` and the setting hold_constant_keys mean locks. The state `sequence`
+// and the fields `behind` mean blocked, and the outcome `cured` means reprocessed. An outcome's
+// `held_by` is the blocked record that failed next. The number `spent:ID` says what is already
+// published for a record.
 //
 // States
 //
 //   a record that             is parked as                         and blocks others
-//   fails: missing (a row)    retry (errors.retry), at last final  unless park = "record"
+//   fails: missing (a row)    retry, and final once the delays     unless park = "record"
+//                             of errors.retry are used up
 //   fails: decode, schema,    final                                likewise, but before edition 5
 //   number                                                         only if park = "key" is written
 //   fails: any other class    final                                unless park = "record"
-//   needs a locked entity     sequence                             always
-//   is kept                   final                                always; with a class, as above
+//   needs a locked resource   sequence                             always
+//   is kept                   final                                always, unless it has an error
+//                                                                  class, whose row then applies
 //
 //   state              event                                          next state
 //   retry              next_at has come                               (runs)
@@ -46,15 +50,19 @@
 //                      an earlier parked record blocks it             sequence
 //                      it is overtaken, and no overwrite was asked    overtaken
 //   any                a user skips it, with a reason                 skipped: locks are released
-//   not sequence       a newer version of its changelog row arrives   skipped
-//   any                a user edits its value                         the same
+//   retry, final,      a newer version of its changelog row arrives   skipped
+//   overtaken
+//   any                a user edits its value                         unchanged
 //   skipped            a user undoes the skip                         final
 //
-// With park = "stop" a failure stops the job instead, as do errors.limit parked records. If the
-// changelog feeds a table with a history, the failed version is bypassed, not skipped: it keeps its
-// state, and once a newer one has been applied it is outdated, so that its retry goes into the
-// history alone. A dead letter is published when a failure first makes a row final or overtaken,
-// and never for a record that only waits. Three kinds of rows have rules of their own:
+// With park = "stop" a failure stops the job instead, as do errors.limit parked records. A dead
+// letter is published when a failure first makes a row final or overtaken, and never for a record
+// that only waits.
+//
+// A table with a history also stores the past versions of its rows. If a changelog feeds such a
+// table, a failed version of a row stays parked, but lets newer versions pass (it is "bypassed").
+// Once a newer version has been applied, the failed one is "outdated": a retry adds it to the
+// history, and leaves the current row unchanged. Three kinds of parked rows have their own rules:
 //
 //   - A sink's failed delivery has the class `sink`, and blocks its key in the sink's queue.
 //   - A failed command blocks nothing. If it came over HTTP, it may also have no lock owner and not
@@ -71,12 +79,14 @@
 //       records does not pay for locks (parking_is_sound asserts).
 //    5. No record takes effect while an earlier one has a conflicting lock (parking_admit refuses;
 //       enqueue asserts that each lock's queue is in rank order). Exceptions: a record that creates
-//       the row that the earlier one has missed, and a job with job_mode.mirrors.
+//       the row that the earlier one was missing, and the backfill of a state migration, which
+//       ignores locks and keeps parked what the old version has parked (job_mode.mirrors).
 //    6. A record is blocked only by one of a lower rank, so there is no deadlock (search asserts).
 //       It stores the lock that it waits for, so it still has a blocker after the step.
 //    7. A key's timers, windows and ttl keep their place among its records. What becomes due for a
 //       locked key after the lock's owner arrived is postponed until the last such owner has
-//       released its locks (tracer_resume asserts). Each runs with the watermarks that it found.
+//       released its locks (tracer_resume asserts). When a parked record runs, each operator uses
+//       the watermark that it had when the record first reached it.
 //    8. No parked record overwrites what a later record has written (parking_admit refuses), unless
 //       a user has asked for that, it is a command, or it has read a value that is exempt from
 //       locks, such as a counter.
@@ -90,8 +100,12 @@
 // once. An action only changes rows, in a transaction of its own, and the job's next step runs the
 // record. So actions also work on a job that is stopped, and without a server.
 //
+// `leat dlq retry` writes to the job database itself, unless a server has it open. In that case
+// job_client_decide (cli/job) sends the actions to the server over HTTP. The route calls
+// job_submit_actions, which has the job's thread run job_decide between steps (hosted_job_ask).
+//
 //   _leat_parked     the record, its error, state, edited value, blocker and locks; skipped records
-//   _leat_writes     while records are parked, the rank of the last write to each entity
+//   _leat_writes     while records are parked, the rank of the last write to each resource
 //   _leat_outbox     dead letters that the relay has yet to publish
 //   _leat_journal    the actions, for replay, undo and other versions of the job
 //   _leat_numbers    a suspect's crash count, permission to overwrite, what is already published
@@ -112,7 +126,7 @@
 //   does a newer version replace it?     parking.c supersede
 //   has it crashed the process?          suspect.c suspect_is_guilty, after three crashes;
 //                                        flight.h; jobs/dlq/flight_file.c
-//   which entities does it use?          engine/run/run_trace.c tracer_probe
+//   which resources does it use?         engine/run/run_trace.c tracer_probe
 //   which of them does it lock?          engine/run/run_lock_policy.c lock_policy_decide;
 //                                        parking.c set_locks
 //   does it block others, and which?     parked_record_locks.c record_locks_apply, search
@@ -218,7 +232,7 @@ enum { BULK_TIMEOUT_MS = 60000 };
 struct bulk_counters {
     int64_t done; // failed records that the bulk action has handled
     int64_t outcomes[DLQ_OUTCOMES];
-    int64_t may_be_late;                 // how many of the reprocessed records have that flag
+    int64_t may_be_late;                 // reprocessed records that may have been late
     int64_t blocked_ran, blocked_failed; // formerly blocked records that ran, and that failed
 };
 

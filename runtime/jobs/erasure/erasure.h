@@ -7,18 +7,23 @@
 //
 // TERMS
 //
-//   personal    The fields of an entity's events that an erasure sets to null.
+//   entity      An object, such as a customer, whose state the `entity` operator computes from its
+//               events. A command to it is *decided* once the job has processed that command.
+//   personal    The fields of an entity's events that an erasure sets to null. The user declares
+//               them in the job file, as in entity "customer" { personal = { "email" } }.
 //   erasure     The header `leat.erase`, which ctx:erase() gives to its command's last event. It
 //               *covers* the entity's events up to and including that one. Applying the event adds
 //               a row to _leat_erasures, so a rebuild and a recomputed database know it too.
 //   purge       A resumable task on the job's owner, which completes the *pending* erasures.
 //   preview     The work of all stages without their writes (--dry-run). It is never stored.
 //   redaction   A list of offsets whose records are blanked, or whose fields become null; or a
-//               range that is removed. Each node applies it with the cleaner's segment swap.
+//               range that is removed. Each node applies it as compaction does, by writing a new
+//               copy of each segment and replacing the old one.
 //   trial       A replay of the erased entities' events, as they are and redacted. It shows whether
 //               the job accepts the nulls, and which rows and versions depend on the fields.
 //   finding     The hash of an erased value, or of a cell that depends on one, that stays in the
-//               job. Later purges search for it again. Only *distinct* values become findings.
+//               job. Later purges search for it again. A value that does not identify a person,
+//               such as a city or a value that others have too, is reported once and not stored.
 //   confirmed   Committed, and in a replicated job also in the state log (db/commit_gate.h).
 //   purge mark  A number in the file `versions`, which makes every copy drop its older pages. A
 //               process that has done so, and has deleted its leftover files, reports `swept`.
@@ -29,8 +34,8 @@
 // STAGES
 //
 //   stage     work                                              ends when
-//   check     Fixes the erasures and the position in the        the job has applied and published
-//             commands that the purge covers. Runs a preview.   those events, and accepts the nulls
+//   check     Records which erasures and which commands the     the job has applied and published
+//             purge covers. Runs a preview.                     those events, and accepts the nulls
 //   versions  Deletes all other versions, which have read the   only the running version has a
 //             original events. A rebuild starts again later.    database
 //   rows      Reads the covered events in bounded rounds.       all of that is committed and
@@ -38,11 +43,13 @@
 //             records and the journal. Searches what stays for
 //             the values. Submits the redactions.
 //   topics    Removes the decided commands. Each node rewrites  every member of the in-sync set has
-//             its segments, and deletes files it has set aside. done so; other nodes are reported
+//             its segments, and deletes the truncated or        done so; other nodes are reported
+//             damaged segment files that it has saved.
 //   database  Rewrites the database and the spool (VACUUM),     no reader needs an old page
 //             and empties their write-ahead logs.
 //   copies    Deletes leftover files. Raises the purge mark,    every process that responds and
-//             and removes the state log before a new snapshot.  follows the log has swept its copy
+//             which starts a snapshot in the state log, and     follows the log has swept its copy
+//             removes the part of the log that precedes it.
 //   done      Marks the erasures as purged, stores the report.
 //
 //   event               in `check`                          in a later stage
@@ -51,16 +58,19 @@
 //   crash or failover   the same stage, in the next owner   likewise
 //   the code changed    the same stage                      `versions`: more may be personal now
 //
-// A running purge refuses deployments, unless one may end a stall (purge_check_deployment).
+// Deployments are refused during a purge. If the purge has stalled, a change in place is allowed,
+// and so is a new version if the job has stopped or the error is permanent, since new code may be
+// the only way to continue (purge_check_deployment).
 //
 // WHAT A PURGE DOES NOT REACH
 //
-// Live rows and queued deliveries are reported as *kept*, and never changed: views and outputs
+// Live rows and queued deliveries are reported as `kept`, and never changed: views and outputs
 // depend on the rows, and a delivery may be the very request that deletes the data elsewhere. A
-// node that is down, a damaged segment or an unknown file is *not reached*. Either makes the
-// report unclean (exit code 4). The node applies the redactions when it returns. Places *outside*
-// are only listed: backups, input and output topics, sinks, consumers, other jobs, ids, callers
-// and idempotency keys, the server's log, and free disk blocks.
+// node that is down, a damaged segment or an unknown file is *not reached*; such a node applies the
+// redactions when it returns. If anything is `kept` or not reached, the data may still exist, and
+// `leat purge` exits with code 4. Places *outside* are only listed: backups, input and output
+// topics, sinks, consumers, other jobs, ids, callers and idempotency keys, the server's log, and
+// free disk blocks.
 //
 // INVARIANTS
 //
@@ -72,14 +82,16 @@
 //      until it is done, or reports what it waits for [purge_step, purge_run_store].
 //   2. A purge changes only what one of its erasures [list_erasures] covers by its entity, its
 //      input position or the trial; what belongs to a decided command; and what is deleted or only
-//      diagnostic. A search for values only narrows that, or adds to the report.
+//      diagnostic. The search for erased values can exempt some of those from the change, or add
+//      to the report. Finding a value anywhere else never causes a change.
 //   3. A redaction keeps offsets, timestamps, epochs, batch boundaries, producer state, and the
 //      bytes of every other record. Applying it again changes nothing (redactor_apply).
 //   4. A redaction never touches a record that was appended after it, even at a reused offset,
 //      since it names leader epochs too (redactor_apply, partition_check_epoch).
 //   5. No node that knows a redaction serves or passes on the original record, and each removes it
 //      from its disk (partition_set_redactions, partition_redact). Only older metadata brings it
-//      back: a backup, or a forced recovery. The list is for those.
+//      back: that of a backup, or of the one surviving node from which `leat nodes recover`
+//      recreates a cluster. The list exists to repeat the erasures in those cases.
 //   6. The findings about an event's values are confirmed before that event is redacted, since the
 //      values are unknown afterwards [erased_events_submit].
 //   7. No erased value is written to a redaction, a report, a list, the audit log or the server's
@@ -96,7 +108,7 @@
 //      run_restore). After a failure or a kill, the next start repeats the private run.
 //  12. A quarantined directory is not served, by an earlier release either, and commands do not
 //      show its data [send_erasures]. Only the private run or --serve-unerased ends that. The run
-//      refuses to if the job's list has been lost (restore_quarantine_find_lost).
+//      refuses to end it if the job's list has been lost (restore_quarantine_find_lost).
 //  13. A listed erasure happens at most once in a job's history. One that had nothing to erase
 //      counts too, so it never hits a later entity with that id (is_due).
 //  14. The internal command that repeats an erasure has a token that only its private run knows
@@ -116,7 +128,8 @@
 //
 // WHERE IT IS DECIDED (a bare name is in this directory; LAYER/name is in that layer's erasure/)
 //
-//   what is personal, and erased?  operators/entities/entity.c and command.c; plan/erasure.h;
+//   which fields are personal?     operators/entities/entity.c: the setting `personal`
+//   what does ctx:erase() record?  operators/entities/command.c; plan/erasure.h;
 //                                  engine/erasures.c: job_erasures_note, erasure_redaction
 //   which erasures are pending?    projections/erasure_table.c: IS_PENDING
 //   may a purge start or resume?   server/purge_task.c: check_may_begin, resume, and the `work` of

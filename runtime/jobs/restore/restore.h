@@ -3,8 +3,10 @@
 // Disaster recovery: restoring a backup, and recovering a job whose database is older than its
 // outputs or is lost. A job commits its offsets with its state, so an old database is consistent,
 // but the job computes again what it has already published or sent. leat detects this before the
-// first step, and stops the job. After one decision of the operator, the job reprocesses its input
-// and deduplicates its outputs against the topics.
+// first step: for each output partition, it compares the number of records that the database has
+// produced with the number that the broker has received from the job's producer id. (On an external
+// cluster, a progress record has the second number.) If the second is higher, the job stops. Once
+// the user approves, the job reprocesses its input and deduplicates its outputs against the topics.
 //
 //   restored             topics and job database  what the job does
 //   the whole directory  are equally old          continues; later records are lost
@@ -12,7 +14,7 @@
 //   nothing; it is lost  the topics are newer     recomputes up to its published position
 //
 // A directory whose topics are on an external cluster is like the second row. In the first two,
-// HTTP sinks are paused, and a PostgreSQL sink or slot that is ahead waits for the operator too.
+// HTTP sinks are paused, and a PostgreSQL sink or slot that is ahead waits for the user too.
 //
 // Terms:
 //
@@ -25,27 +27,32 @@
 //   divergence  a reason why recomputing may give another state, such as a skipped record
 //   risk        a reason why recomputing may lose or repeat results; a "doubt" in messages
 //   survey      the list of `leat restore --finish`: each step that waits, with its worst case
-//   decision    `--finish --accept`. It is stored first, and the job then issues each override
-//               (engine/admin_override.h) when it meets the stop that needs it
+//   approval    `--finish --accept`; "decision" in the code. It is stored first. When the restore
+//               would stop the job, the job issues the override (engine/admin_override.h) that the
+//               user would give, such as `match`. Both are "rulings" in the sense of dlq.h
 //
-// The flags of a restored or recovering database (engine/restore/restore_state.h):
+// The flags of a restored or recovering database (engine/restore/restore_state.h). MARKED only says
+// that `leat restore` has written the database, and ACCEPTED says that the approval is stored.
 //
 //   flags      event                                     action                    next
 //   any        `leat restore`                            pause the HTTP sinks      MARKED
+//   MARKED     the restore causes a stop                 wait for the user         the same
 //   any        `leat restore --finish --accept`          resume, accept the sinks  ACCEPTED
 //   ACCEPTED   the database is older than its outputs    match, or accept          the same
-//   ACCEPTED   a record differs from the published one   publish its key           the same
-//   ACCEPTED   PostgreSQL was read further               resume those inputs       the same
-//   ACCEPTED   idle, with records not produced again     accept                    the same
-//   any        idle, with only its own commands left     stop matching             the same
-//   any        idle, and nothing is left to decide                                 none
+//   ACCEPTED   a record differs from the published one   publish it, and all later the same
+//                                                        records with its key
+//   ACCEPTED   PostgreSQL was read beyond the backup     resume those inputs       the same
+//   ACCEPTED   the job is idle, and repeats remain       accept                    the same
+//   any        it is idle, and the only repeats left     stop matching             the same
+//              are commands that it sent to itself
+//   any        it is idle, and nothing awaits the user   clear the flags           none
 //
 // While it matches, a job drops a record that has the key and the value of a repeat, and publishes
 // one with another key. The same key with another value stops the job, unless it is ACCEPTED.
 //
 // A database that replaces a lost one takes over the position's producer id, reads the inputs up to
-// the position in shadow mode, and then matches what was published after it. This requires an
-// edition with RULE_LOST_STATE. The states:
+// the position in shadow mode, and then matches what was published after it. This requires edition
+// 4 of the job language (RULE_LOST_STATE). The states:
 //
 //   state      event                                       action                     next
 //   NONE       the database is new, and a position exists  take over the identity     LOST
@@ -56,11 +63,13 @@
 //              shards, or of a replicated job
 //   not NONE   `leat outbox accept`                        publish all from here on   NONE
 //   not NONE   a step                                      discard its outputs        the same
-//   not NONE   the inputs are at the position              fire its deadlines         the same
-//   not NONE   those deadlines have fired                  open the inputs again      NONE
+//   not NONE   the inputs are at the position              fire the deadlines that    the same
+//                                                          had fired by then
+//   not NONE   those deadlines have fired                  read on past the position  NONE
 //
-// Without a risk, it needs no decision. Deliveries to sinks are not discarded, since the position
-// says nothing about their queues. Their replies are matched with the whole reply topic instead.
+// Without a risk, the job recovers without the user. Deliveries to sinks are sent again, since the
+// position does not say which were sent. The sinks' replies are not discarded either. They are
+// matched against all records of the reply topic, including those from before the position.
 //
 // Invariants, with the function that asserts each, or that returns an error for stored data:
 //
@@ -70,19 +79,21 @@
 //      shards that it would remove. check_topics, check_versions, check_shards.
 //   3. A job or shard that the backup lacks does not start empty. replicated_directory_check_plain;
 //      for a replicated job, replication/replica_survey.c.
-//   4. A database that is older than its outputs runs no step without `match` or `accept`. A lost
-//      one matches by itself, and entities' events are applied. compare_partition, check_ahead.
+//   4. A database that is older than its outputs runs no step without `match` or `accept`, with two
+//      exceptions. One that replaces a lost database starts matching by itself. Newer events in
+//      JOB.events cause no stop, since the job applies them. compare_partition, check_ahead.
 //   5. Matching drops a record only by deleting a repeat in the same transaction. repeat_consume.
 //   6. No new position is taken during matching, or unless the state is NONE. take_position.
 //   7. A job recomputes only from an intact position of its own producer id. load_position.
-//   8. While it recomputes, it decides no command (lost_database_discard asserts it), and hands
+//   8. While it recomputes, it processes no command (lost_database_discard asserts it), and hands
 //      over to no other version (rest_in_force in engine/job.c ignores the request).
-//   9. The decision resolves only stops with ERR_TAG_DATABASE_OLDER or ERR_TAG_INPUT_AHEAD, each
-//      kind once for each decision and opening of the job, and the outputs only if the survey had
-//      them. Any other error stops the job as usual. resolve_outputs, resolve_inputs.
-//  10. The flags end with the recovery, so the decision covers no later failure. drop_flags. A
-//      later restore withdraws the decision, and so does a release that does not know it, by
-//      opening the database (restore_mark_write, restore_mark_withdraw_decision).
+//   9. The approval resolves only stops with ERR_TAG_DATABASE_OLDER or ERR_TAG_INPUT_AHEAD. It
+//      resolves each of the two at most once in a recovery, unless the job is reopened, and the
+//      first only if the survey listed the outputs. Any other error stops the job as usual.
+//      resolve_outputs, resolve_inputs.
+//  10. The flags end with the recovery, so the approval covers no later failure. drop_flags. A
+//      later restore withdraws the approval, and so does opening the database with a release that
+//      does not know approvals (restore_mark_write, restore_mark_withdraw_decision).
 //
 // What survives a crash. A recovering job may repeat each of its actions after one:
 //
@@ -91,10 +102,12 @@
 //   meta.db           a higher leader epoch and producer id, for clients that saw later data
 //   _leat_numbers     the flags, the state of a lost database, the count of repeats (numbers.def)
 //   _leat_repeats     the repeats
-//   _leat_rulings     the decision with its reason, and each override
+//   _leat_rulings     the approval with its reason, and each override
 //   published/JOB     the position, replaced atomically about every 5 s while the job has outputs.
 //                     It may be old, since the broker's counts show which records came later
-//   reused-offsets    from which offsets new records get new delivery ids; also in _leat_meta
+//   reused-offsets    the offsets that restored topics assign again; also in _leat_meta. The id by
+//                     which a sink's receiver detects duplicates (the delivery id) depends on the
+//                     input offset, so a new record at such an offset must get a different id
 //   unrestored        in a job's directory: the mark of invariant 3
 //
 // Where is it decided...? Files without a directory are in engine/restore.
@@ -118,11 +131,11 @@
 //                                             without a position, engine/entities/job_entities.c:
 //                                             stop_at_loss, or lost_database_warn_if_possible
 //   how it is recomputed                      lost_database.c: lost_database_begin, on_caught_up
-//   whether that waits for the operator       lost_database_risks.c: lost_database_check;
+//   whether that waits for the user           lost_database_risks.c: lost_database_check;
 //                                             divergence.c: divergence_read
 //   when a position is stored, and how        position_recorder.c: record; published_position.c
 //   what --finish lists and stores            jobs/restore/restore_survey.c: restore_survey_run
-//   whether the decision matches or accepts   restore_decision.c: resolve_outputs, by
+//   whether the approval matches or accepts   restore_decision.c: resolve_outputs, by
 //                                             restore_outputs_of
 //   when matching and the restore end         restore_decision.c: restore_decision_turn
 //   whether --finish asks a server            cli/restore/restore_finish.c: survey. The route is in
