@@ -151,6 +151,8 @@ static int add_row(struct db_stmt *s, struct collector *c, struct arena *values,
             return rc;
         if (out->types[k] == NULL)
             out->types[k] = stored_type(s, i);
+        else if (row[k].type == VALUE_TEXT && strcmp(out->types[k], "blob") == 0)
+            out->types[k] = "any"; // clients decode each string of a blob column as base64
         c->bytes += sizeof *row;
         if (row[k].type == VALUE_TEXT && values != c->arena) // avoids converting a stored integer
             c->bytes += row[k].s.n;

@@ -94,6 +94,7 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
 }
 
 enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies
+enum { NAMES_BYTES_MAX = 2000 };
 
 static void tell_types(struct http_call *c, const struct query_answer *rows)
 {
@@ -107,10 +108,28 @@ static void tell_types(struct http_call *c, const struct query_answer *rows)
     buf_deinit(&types);
 }
 
+static bool asks_for_text(struct http_call *c)
+{
+    return bytes_eq_str(bytes_str(http_header(c, "Accept")), QUERY_ACCEPT_UNEMBEDDED);
+}
+
+// Sends query_answer.own, with which `leat query` formats the cells of system tables.
+static void tell_system_columns(struct http_call *c, const struct query_answer *rows)
+{
+    struct buf names = BUF_EMPTY;
+
+    for (size_t k = 0; k < rows->n_columns; k++) {
+        http_escape(bytes_str(rows->own[k] != NULL ? rows->own[k] : ""), &names);
+        buf_append_byte(&names, ';');
+    }
+    if (names.n > rows->n_columns && names.n <= NAMES_BYTES_MAX)
+        http_answer_header(&c->answer, "Leat-System-Columns", "%s", buf_cstr(&names));
+    buf_deinit(&names);
+}
+
 // Names the columns of a result without rows, whose JSON does not.
 static void tell_columns(struct http_call *c, const struct query_answer *rows)
 {
-    enum { NAMES_BYTES_MAX = 2000 };
     struct buf names = BUF_EMPTY;
 
     for (size_t k = 0; k < rows->n_columns; k++) {
@@ -155,6 +174,8 @@ void query_route_headers(struct http_call *c, const struct query_answer *rows)
         http_answer_header(&c->answer, "Leat-Position", "%.*s", BYTES_FMT(rows->position));
     if (rows->n_columns > 0 && rows->n_columns <= TYPES_COLUMNS_MAX)
         tell_types(c, rows);
+    if (rows->own != NULL && asks_for_text(c))
+        tell_system_columns(c, rows);
     if (rows->n_before + rows->n_rows == 0)
         tell_columns(c, rows);
     if (rows->truncated)
@@ -170,7 +191,7 @@ void query_route_headers(struct http_call *c, const struct query_answer *rows)
 
 int query_route_put_rows(struct http_call *c, struct query_answer rows, bool one, struct err *e)
 {
-    if (bytes_eq_str(bytes_str(http_header(c, "Accept")), QUERY_ACCEPT_UNEMBEDDED))
+    if (asks_for_text(c))
         rows.json = NULL;
     if (c->format != HTTP_CSV && c->format != HTTP_NDJSON)
         return query_answer_json(&rows, one, &c->answer.body, e);

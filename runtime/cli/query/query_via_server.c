@@ -213,6 +213,16 @@ static void read_columns(char *names, struct query_answer *out, struct arena *a)
         out->columns[out->n_columns++] = http_unescape(bytes_str(strsep(&names, ";")), false, a);
 }
 
+// Reads Leat-System-Columns, which is NULL unless the result has a column of a system table.
+static void read_system_columns(char *names, struct query_answer *out)
+{
+    for (size_t k = 0; k < out->n_columns && names != NULL; k++) {
+        const char *name = strsep(&names, ";");
+
+        out->own[k] = name[0] != 0 ? name : NULL;
+    }
+}
+
 static int put_rows(struct remote_query *r, struct bytes json, struct err *e)
 {
     struct query_answer rows = {0};
@@ -223,6 +233,7 @@ static int put_rows(struct remote_query *r, struct bytes json, struct err *e)
     if (rc == 0) {
         r->spool.writer.form.one = !value_is_array(&root);
         rc = read_rows(&root, header_of(&r->head, "Leat-Types", &a), &rows, &a, e);
+        read_system_columns(header_of(&r->head, "Leat-System-Columns", &a), &rows);
     }
     char *names = header_of(&r->head, "Leat-Columns", &a);
     if (rows.n_columns == 0 && names != NULL && r->spec.form.plot == NULL)

@@ -50,7 +50,7 @@ FORMATS = [("--format", name) for name in "table json ndjson csv tsv markdown li
 FORMATS.append(("--spreadsheet",))
 JOBS = "whole", "sharded"
 
-server = Server("--topic", "in=2", "--shards", "sharded=2")
+server = Server("--topic", "in=2", "--shards", "sharded=2", settings="return { sql = true }")
 WAYS = ("--data", server.data), ("--http", server.http), ("--http", server.http, "--all")
 
 
@@ -60,7 +60,9 @@ def setUpModule() -> None:
     server.start()
     records = "".join(f'{{"id":"k{i:02}","{column}":{value}}}\n'
                       for i, (column, value, _) in enumerate(CELLS))
-    server.leat("produce", "in", "--key", "id", "--wait", "--data", server.data, stdin=records)
+    records += '{"id":"parked","i":"not a number"}\n'
+    server.leat("produce", "in", "--key", "id", "--wait", "--data", server.data, stdin=records,
+                code=None)
 
 
 def tearDownModule() -> None:
@@ -104,6 +106,18 @@ class Transports(unittest.TestCase):
                     self.assertEqual(list(csv.reader(io.StringIO(table))), want)
                     rows = json.loads(leat("query", job, "texts", "--json", *way).out)
                     self.assertEqual([row["j"] for row in rows[8:10]], ['"quoted"', None])
+
+    def test_text_among_blobs_is_not_decoded(self) -> None:
+        for way in WAYS:
+            table = leat("query", "whole", "select x'00ff' a union all select 'AP8='", *way).out
+            self.assertEqual(table.split()[-1], "AP8=", way)
+
+    def test_system_tables_read_the_same_over_http(self) -> None:
+        sql = "select 5 as parked_at, parked_at as since, value from _leat_parked"
+        want = server.leat("query", "whole", sql).out
+        self.assertRegex(want, r' 5 +\d{4}-\d\d-\d\dT\S+ +\{"id"')
+        for way in WAYS:
+            self.assertEqual(leat("query", "whole", sql, *way).out, want, way)
 
     def test_a_spreadsheet_gets_no_formula(self) -> None:
         self.assertIn("'=1+1", texts(server.leat("query", "whole", "cells", "--spreadsheet").out))
