@@ -197,16 +197,15 @@ static bool is_upper_literal(struct sql_token letter)
     return letter.text.n == 3 && letter.text.p[1] >= 'A' && letter.text.p[1] <= 'Z';
 }
 
-// SQLite's LIKE ignores case only for ASCII letters, so both sides are lower-cased unless the
-// pattern is an ASCII constant.
-static void fold_case(struct typer *t, struct sql_item *x, struct sql_item *pattern)
+void sql_fold_case(struct typer *t, struct sql_item *x, struct sql_item *pattern,
+                   struct sql_token escape)
 {
     struct bytes text = typer_text(t, pattern);
     bool non_ascii = pattern->kind != KIND_TEXT || !pattern->constant || text.p[0] != '\'';
 
     for (size_t i = 0; i < text.n; i++)
         non_ascii = non_ascii || text.p[i] >= 0x80;
-    if (!non_ascii || t->ascii || (typer_is(t, "escape") && is_upper_literal(typer_peek(t, 1))))
+    if (!non_ascii || t->ascii || is_upper_literal(escape))
         return;
     typer_wrap(t, x, "_leat_lower(", ")");
     typer_wrap(t, pattern, "_leat_lower(", ")");
@@ -219,9 +218,10 @@ static void like(struct typer *t, struct sql_item *x, bool any_case)
     sql_apply_inferred_time(x);
     sql_to_display(t, x);
     sql_to_display(t, &pattern);
+    bool escapes = typer_take(t, "escape");
     if (any_case)
-        fold_case(t, x, &pattern);
-    if (typer_take(t, "escape"))
+        sql_fold_case(t, x, &pattern, escapes ? typer_peek(t, 0) : (struct sql_token){0});
+    if (escapes)
         (void)parse_level(t, LEVEL_ORDER);
 }
 
@@ -480,7 +480,7 @@ static struct sql_item name(struct typer *t)
     size_t from = t->at++;
     struct sql_item x;
 
-    if (first.kind == SQL_WORD && typer_is(t, "("))
+    if (typer_is(t, "("))
         return sql_call(t, column, from);
     while (typer_take(t, ".")) {
         table = column;
@@ -593,6 +593,16 @@ static struct sql_item prefixed(struct typer *t)
     return x;
 }
 
+// Widens t->needs_leat from a converted operand to `x`, if no operation within `x` has done so.
+// `earlier` is t->needs_leat from before `x` was parsed.
+static void name_operation(struct typer *t, const struct sql_item *x, const char *earlier)
+{
+    if (earlier != NULL || t->needs_leat == NULL || t->has_named_operation)
+        return;
+    t->needs_leat = (const char *)arena_copy(t->arena, typer_text(t, x)).p;
+    t->has_named_operation = true;
+}
+
 // Parses an expression whose operators have a precedence of at least `level`.
 static struct sql_item parse_level(struct typer *t, int level)
 {
@@ -601,7 +611,9 @@ static struct sql_item parse_level(struct typer *t, int level)
 
     if (++t->depth > DEPTH_MAX)
         typer_give_up(t, "it is nested too deeply");
+    const char *earlier = t->needs_leat;
     struct sql_item x = prefixed(t);
+    name_operation(t, &x, earlier);
     while ((next = level_of(t)) >= level && next > 0) {
         struct bytes sign = typer_peek(t, 0).text;
         size_t at = t->at++;
@@ -609,6 +621,7 @@ static struct sql_item parse_level(struct typer *t, int level)
         tree_operator(t, mark, at);
         x.from = from;
         x.to = t->at;
+        name_operation(t, &x, earlier);
     }
     t->depth--;
     return x;

@@ -33,6 +33,7 @@ enum rule {
     OF_TEXT,     // the arguments and the result are strings
     REPLACE,     // like OF_TEXT, but see sql_keep_any_columns
     CHANGE_CASE, // lower and upper, which are replaced by Unicode-aware versions
+    LIKE,        // like OF_TEXT, but ignores case as the operator does
     TEXT_TO_INTEGER,
     OF_DATES, // a date function whose first argument is the time
     STRFTIME, // a date function whose second argument is the time
@@ -92,7 +93,7 @@ static const struct {
     {"last_value", SAME},
     {"lead", LAG_LEAD},
     {"length", TEXT_TO_INTEGER},
-    {"like", OF_TEXT},
+    {"like", LIKE},
     {"likelihood", SAME},
     {"likely", SAME},
     {"ln", OF_NUMBERS},
@@ -383,6 +384,12 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
     case TEXT_TO_INTEGER:
         each(t, c, sql_to_display);
         return of_kind(rule == OF_TEXT ? KIND_TEXT : KIND_INTEGER);
+    case LIKE:
+        each(t, c, sql_to_display);
+        if (c->n > 1 && t->unparsed == NULL && t->rc >= 0)
+            sql_fold_case(t, &c->args[1], &c->args[0],
+                          c->n > 2 ? t->tokens[c->args[2].from].t : (struct sql_token){0});
+        return of_kind(KIND_TEXT);
     case REPLACE:
         each(t, c, sql_to_display);
         return of_kind(t->declared_only ? KIND_ANY : KIND_TEXT);

@@ -168,7 +168,8 @@ void tree_call(struct typer *t, int mark, size_t from)
 {
     if (!recording(t))
         return;
-    struct sql_expr *x = tree_reduce(t, mark, EXPR_CALL, lowered(t, token_at(t, from).text));
+    const char *name = lowered(t, bytes_str(sql_name(token_at(t, from), t->arena)));
+    struct sql_expr *x = tree_reduce(t, mark, EXPR_CALL, name);
 
     x->distinct = sql_is(token_at(t, from + 2), "distinct");
     x->all = sql_is(token_at(t, from + 2), "all");

@@ -171,10 +171,11 @@ struct typer {
     bool edited;            // the SQL as written would compute other values
     bool expanded;          // a `*`, or a view that is stored with its conversions, was written out
     const char *needs_leat; // see sql_typed
-    bool untyped;           // for sql_hide_columns: columns have no types, and any name is accepted
-    const char *unparsed;   // why the SQL could not be analyzed, or NULL
-    const char *warning;    // see sql_typed
-    int rc;                 // negative once the SQL has been rejected
+    bool has_named_operation; // whether needs_leat is final, and no longer only an operand
+    bool untyped;         // for sql_hide_columns: columns have no types, and any name is accepted
+    const char *unparsed; // why the SQL could not be analyzed, or NULL
+    const char *warning;  // see sql_typed
+    int rc;               // negative once the SQL has been rejected
     struct err *e;
     // If set, a syntax tree is recorded (sql_tree_record.h), and types and edits are ignored.
     struct sql_recorder *tree;
@@ -394,6 +395,10 @@ int sql_functions_add(struct db *db, const struct sql_function *f, size_t n,
 // --- the grammar: sql_expr_parser.c, sql_function_types.c, sql_select_parser.c, sql_window.c ---
 
 struct sql_item sql_expression(struct typer *t);
+// Lower-cases both sides of LIKE, which in SQLite ignores case only for ASCII letters, unless the
+// pattern is an ASCII constant. `escape` is the first token of the escape character, or empty.
+void sql_fold_case(struct typer *t, struct sql_item *x, struct sql_item *pattern,
+                   struct sql_token escape);
 struct sql_item sql_call(struct typer *t, const char *name, size_t from);
 // If an argument after args[time] names a time zone, makes the date function work in local time.
 // Checks the other modifiers. Returns the zone as written, or null. Defined in sql_time_zones.c.

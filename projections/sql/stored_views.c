@@ -84,7 +84,7 @@ static const char *find_obstacle(const struct sql_request *q, struct arena *a,
         if (absent_view(q->ddl, &reads.uses[i]) != NULL)
             return arena_printf(a, "it reads view %s", reads.uses[i].name);
     if (typed->needs_leat != NULL)
-        return arena_printf(a, "it needs a function of leat for %s", typed->needs_leat);
+        return arena_printf(a, "it needs a function of leat for `%s`", typed->needs_leat);
     if (typed->features & SQL_KEEPS_DIGITS)
         return "it needs a function of leat for the digits of floats in JSON";
     return NULL;

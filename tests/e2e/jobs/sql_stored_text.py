@@ -350,6 +350,28 @@ class StoredViews(unittest.TestCase):
         self.send("ask", {})
         self.assertEqual(self.rows("select id from seen"), [{"id": 1}])
 
+    def test_like_as_a_function_and_quoted_functions_are_converted(self) -> None:
+        select = """select id, like('é%', town) as a, like('éX%', town, 'X') as b,
+            "abs"(amount) as c, [lower](town) as d from t where id = 1"""
+        self.start(VIEWS + f'view "plain" [=[{select}]=]\n'
+                   f'view "held" [=[{select}]=] {{ materialized = true }}')
+        for sql in select, "select * from plain", "select * from held":
+            self.assertEqual(self.rows(sql),
+                             [{"id": 1, "a": 1, "b": 0, "c": "12.50", "d": "évry"}], sql)
+        self.assertEqual(self.stored(), [("ids",), ("large",)])
+
+    def test_only_leat_reports_a_decimal_overflow(self) -> None:
+        self.start(VIEWS + 'view "huge" "select amount * 100000000000000000 from t where id = 1"')
+        self.assertEqual(self.outside("select * from huge"), [(1.25e20,)])
+        self.assertIn("decimal overflow",
+                      self.server.leat("query", "j", "select * from huge", code=1).err)
+
+    def test_explain_names_the_operation(self) -> None:
+        self.start(VIEWS + """view "e" "select id from t where id > 0 and town like 'é%' or id" """)
+        text = leat("explain", self.job).out
+        for operation in "date(at)", "lower(town)", "town like 'é%'":
+            self.assertIn(f"it needs a function of leat for `{operation}`", text)
+
     def test_only_explain_says_why(self) -> None:
         self.start()
         absent = json.loads(leat("explain", self.job, "--json").out)["absent_views"]
