@@ -323,7 +323,7 @@ static int run_on_repeat(struct jobfile *jf, enum jf_statement which, struct rep
 static int put_aligned(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
 {
     struct arena a = {0};
-    const char *warning = view_outputs_warning(jf->db, &a);
+    const char *warning = view_outputs_warning(jf->db, false, &a);
     const char *result =
         warning != NULL ? arena_printf(&a, "%s; %s", to->result, warning) : to->result;
     int rc = put_done(jf, to->ruling->id, to->now, result, e);

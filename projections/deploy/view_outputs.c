@@ -115,7 +115,7 @@ const char *view_outputs_explain(const struct sketch *was, const struct sketch *
     return text;
 }
 
-const char *view_outputs_warning(struct db *db, struct arena *a)
+const char *view_outputs_warning(struct db *db, bool is_planned, struct arena *a)
 {
     struct buf text = BUF_EMPTY;
     struct err ignored = {0};
@@ -131,8 +131,9 @@ const char *view_outputs_warning(struct db *db, struct arena *a)
 
         for (int i = 0; reads != NULL && i < o.n_nodes; i++)
             if (reads[i] && is_to(&o.nodes[i]))
-                buf_printf(&text, "%stopic %s may now differ from view %s", text.n > 0 ? ", " : "",
-                           setting(&o.nodes[i], "topic", a), t->name);
+                buf_printf(&text, "%stopic %s %s differ from view %s", text.n > 0 ? ", " : "",
+                           setting(&o.nodes[i], "topic", a), is_planned ? "could then" : "may now",
+                           t->name);
     }
     if (text.n == 0)
         return NULL;
@@ -141,13 +142,13 @@ const char *view_outputs_warning(struct db *db, struct arena *a)
     return arena_move_str(a, &text);
 }
 
-const char *view_outputs_warning_at(const char *path, struct arena *a)
+const char *view_outputs_warning_at(const char *path, bool is_planned, struct arena *a)
 {
     struct db *db = NULL;
 
     if (file_open_made(path, &db, &(struct err){0}) != 0)
         return NULL;
-    const char *text = view_outputs_warning(db, a);
+    const char *text = view_outputs_warning(db, is_planned, a);
     db_close(db);
     return text;
 }

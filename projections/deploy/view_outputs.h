@@ -20,8 +20,9 @@ const char *view_outputs_explain(const struct sketch *was, const struct sketch *
                                  struct arena *a);
 
 // Returns the warning for `leat outbox match` and `accept`, which names the topics that views feed.
-// Returns NULL if there are none, or if the stored plan cannot be read.
-const char *view_outputs_warning(struct db *db, struct arena *a);
-const char *view_outputs_warning_at(const char *path, struct arena *a);
+// Returns NULL if there are none, or if the stored plan cannot be read. `is_planned` words it for
+// an action that has not been taken.
+const char *view_outputs_warning(struct db *db, bool is_planned, struct arena *a);
+const char *view_outputs_warning_at(const char *path, bool is_planned, struct arena *a);
 
 #endif

@@ -79,6 +79,8 @@ static int job_run(struct args *a)
 
     if (p->option != NULL && part_from(a, p + 1)->option != NULL)
         return usage_error(a, "give %s or %s, not both", p->option, part_from(a, p + 1)->option);
+    if (p->list == NULL)
+        args_ignore(a, "--format");
     return call_route(a, p->route, BYTES_NULL, print_part);
 }
 

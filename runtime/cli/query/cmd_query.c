@@ -169,6 +169,10 @@ static int query_run(struct args *a)
     int rc = read_options(a, &q, &e);
 
     arena_init(&arena);
+    if (!args_has(a, "--at"))
+        args_ignore(a, "--anyway");
+    if (!args_has(a, "--min-position") && query_run_wait_ms(&in, &(int64_t){0}, NULL) == 0)
+        args_ignore(a, "--wait"); // an invalid value is an error instead
     if (rc == 0)
         rc = read_arguments(&in, &q, &arena, &e);
     if (rc == 0 && q.merge != NULL && q.name != NULL)

@@ -279,7 +279,8 @@ int override_respond(struct override_request *r, struct arena *a, struct overrid
     json_put_count(out, "version", r->built != 0 ? r->built : -1);
     json_put_bool(out, "declined", r->is_declined);
     json_put_text(out, "warning",
-                  ruling_is_about_all(r->kind) ? view_outputs_warning_at(r->db, a) : NULL);
+                  ruling_is_about_all(r->kind) ? view_outputs_warning_at(r->db, r->dry_run, a)
+                                               : NULL);
     buf_append_str(out, "}\n");
     return 0;
 }

@@ -200,7 +200,7 @@ static void survey_outputs(struct walk *w)
             "results and idempotency keys. They or their retries are decided again, and may then "
             "produce events",
             step.message, w->job.is_lost ? "" : " since the backup");
-    const char *views = view_outputs_warning_at(w->s->db, w->arena);
+    const char *views = view_outputs_warning_at(w->s->db, false, w->arena);
     if (views != NULL)
         step.message = arena_printf(w->arena, "%s; %s", step.message, views);
     add_step(w, &step);

@@ -207,7 +207,10 @@ class Options(unittest.TestCase):
         for line, option in (("token rotate w", "--deploy j"), ("backup list backups", "--keep 1"),
                              ("groups show g", "--yes"), ("time j", "--accept"),
                              ("dlq list p", "--dry-run"), ("dlq undo p 2", "--reason x"),
-                             ("inputs j", "--from 0"), ("storage j", "--wait 1s")):
+                             ("inputs j", "--from 0"), ("storage j", "--wait 1s"),
+                             ("query j 'select 1'", "--anyway"),
+                             ("query j 'select 1'", "--wait 10"),
+                             ("job j --source", "--format csv")):
             run("token add w --read j")
             code, _, err = run(f"{line} {option}")
             self.assertEqual(code, 0, err)

@@ -233,7 +233,7 @@ class WithServer(unittest.TestCase):
     def test_outbox_accept_names_the_topics_of_views(self) -> None:
         self.given(CITIES)
         done = leat("outbox", "accept", "shop", "--dry-run", "--data", self.server.data)
-        self.assertIn("topic cities may now differ from view cities", done.err)
+        self.assertIn("topic cities could then differ from view cities", done.err)
 
     def test_state_migration_rollback_and_backup(self) -> None:
         self.given(CITIES + SIZES)
