@@ -110,7 +110,7 @@ int numbers_delete_on(struct db *db, enum number_deletion event, struct err *e)
 {
     int rc = 0;
 
-    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
+    for (enum number_kind kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
         if (number_rows[kind].deleted == event)
             rc = delete_kind(db, kind, e);
     return rc;
@@ -120,7 +120,7 @@ int numbers_remove_owner(struct db *db, enum number_owner type, const char *owne
 {
     int rc = 0;
 
-    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
+    for (enum number_kind kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
         if (number_rows[kind].deleted == DELETED_ON_REMOVAL && number_rows[kind].owner == type)
             rc = numbers_delete(db, (struct number_key){.kind = kind, .owner = owner}, e);
     return rc;
@@ -167,7 +167,7 @@ int numbers_migrate(struct db *db, const struct hashmap *unchanged, struct err *
     const struct number_pass copy = {db, ROWS_OF("old"), db, PUT_OVER, unchanged};
     int rc = numbers_delete_on(db, DELETED_ON_MIGRATION, e);
 
-    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++) {
+    for (enum number_kind kind = 0; kind < NUMBER_KINDS && rc == 0; kind++) {
         if (number_rows[kind].migration != TRANSFER_COPY)
             continue;
         if (number_rows[kind].owner < OWNED_BY_PART)
@@ -183,7 +183,7 @@ int numbers_follow(struct db *db, struct db *primary, enum number_transfer rule,
     const struct number_pass copy = {primary, ROWS_OF("main"), db, PUT("DO NOTHING"), NULL};
     int rc = 0;
 
-    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
+    for (enum number_kind kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
         if (number_rows[kind].shadow == rule &&
             (rule == TRANSFER_ADD || (rc = delete_kind(db, kind, e)) == 0))
             rc = run_pass(copy, kind, e);

@@ -299,7 +299,7 @@ static int drop_flags(void *arg, struct store *s, struct store_commit *c, struct
 
     (void)c;
     ASSERT(j->claim.repeats == 0 && j->mode.arg == NULL); // invariant 10
-    for (int kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
+    for (enum number_kind kind = 0; kind < NUMBER_KINDS && rc == 0; kind++)
         if (number_rows[kind].deleted == DELETED_ON_RESTORE)
             rc = s->ops->number_drop(s, (struct number_key){.kind = kind}, e);
     return rc;

@@ -175,7 +175,7 @@ static void begin_clause(struct outliner *o, enum sql_clause clause)
         (void)advance_to(o, "recursive by");
     if (o->n_outer > 0)
         return;
-    for (int k = clause; k < N_CLAUSES && clause != CLAUSE_OTHER; k++)
+    for (int k = (int)clause; k < N_CLAUSES && clause != CLAUSE_OTHER; k++)
         o->out.clauses[k] = BYTES_LIT("");
     o->out.has_literal_limit |= clause == CLAUSE_LIMIT;
 }
