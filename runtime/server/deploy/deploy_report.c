@@ -130,7 +130,8 @@ void deploy_report_live(const struct hosted_job *j, struct buf *out)
     }
     hosted_job_read((struct hosted_job *)j, &s);
     put_digest(out, "code", j->plan);
-    if (rebuild_is_active(j->rebuild)) {
+    // The old version also answers for a moment after the switch, until it is replaced.
+    if (j->rebuild != NULL && rebuild_wanted(j->rebuild)->plan->version != j->plan->version) {
         put_digest(out, "wanted", rebuild_wanted(j->rebuild)->plan);
     }
     json_put_bool(out, "settled", s.state != JOB_RUNNING || (s.looked && !s.is_promoted));

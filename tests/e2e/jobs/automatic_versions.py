@@ -112,6 +112,20 @@ class Commands(Case):
         self.assertIn("are recomputed", self.deploy("--recompute"))
         self.expect()
 
+    @needs_test_build
+    def test_the_new_code_is_named_between_the_switch_and_its_start(self):
+        self.start(fail="report,switch_stored=sleep")
+        self.begin()
+        file = self.save(dataclasses.replace(self.shop, least=30))
+        with subprocess.Popen([binary(), "deploy", file, "--data", self.one.data],
+                              stdout=subprocess.DEVNULL) as command:
+            self.until("the switch is stored", lambda: self.versions()["runs"] == 2)
+            command.kill()
+        self.one.await_failpoint("switch_stored")
+        state = self.one.request("GET", "/v1/jobs/shop/deploy").json
+        self.one.kill()
+        self.assertNotEqual(state["wanted"], state["code"])
+
     def test_only_the_previous_version_is_kept(self):
         self.start()
         self.begin()

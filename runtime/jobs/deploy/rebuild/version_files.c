@@ -188,8 +188,9 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
             return rc;
         trace_job(TRACE_INFO, plan_instance(p), "deleted the database of version %d (rebuild.keep)",
                   version);
-        roles.kept[i] = roles.kept[--roles.n_kept];
-        return job_roles_write(data_dir, plan_instance(p), &roles, e);
+        roles.kept[i--] = roles.kept[--roles.n_kept];
+        if ((rc = job_roles_write(data_dir, plan_instance(p), &roles, e)) != 0)
+            return rc;
     }
     return 0;
 }

@@ -31,7 +31,7 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
                             struct err *e) LEAT_CHECKED;
 // Does the same, but keeps the records of --hold and of a rollback.
 int version_files_drop_build(const char *data_dir, const char *job, struct err *e) LEAT_CHECKED;
-// Deletes an old job version once it has been kept for the time that rebuild.keep sets. A job
+// Deletes each old job version that has been kept for the time that rebuild.keep sets. A job
 // with automatic versions keeps only the one that has run last.
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
                         struct err *e) LEAT_CHECKED;
