@@ -19,8 +19,8 @@ view "sums" "select id, sum(d) as total from t group by id" { materialized = tru
 """
 TEST = ' test("runs", function(t) t:send("in", { id = 1 }) t:query("q", {}, {}) end)'
 REJECTED = r"SQLite rejects the SQL after .* \(.+\): simplify it"
-# The rewrite inlines the view, so no version of SQLite finds the qualified name.
-QUALIFIED = "select id, main.doubled.x from doubled"
+# The rewrite inlines the view, and no version of SQLite accepts that clause after a subquery.
+NOT_INDEXED = "select id, x from doubled not indexed"
 
 
 def total(terms):
@@ -64,16 +64,20 @@ class Limits(unittest.TestCase):
         self.assertEqual(self.rows(sql), [{"id": 1, "total": "12.50", "x": "-12.50"}])
         self.assertEqual(self.load("check", f'query "q" {{ sql = "{sql}" }}').code, 0)
 
+    def test_a_view_that_is_absent_from_the_file_can_be_qualified(self):
+        sql = "select id, main.doubled.x from doubled"
+        self.assertEqual(self.rows(sql), [{"id": 1, "x": "3.00"}])
+
     def test_a_view_that_needs_conversions_is_rejected(self):
-        self.assertRegex(self.query(QUALIFIED, None).err, REJECTED)
-        warned = self.load("check", f'view "v" "{QUALIFIED}"')
+        self.assertRegex(self.query(NOT_INDEXED, None).err, REJECTED)
+        warned = self.load("check", f'view "v" "{NOT_INDEXED}"')
         self.assertRegex(warned.out + warned.err, "view v will be rejected: " + REJECTED)
 
     def test_loading_names_the_declaration(self):
         long = f"select id, {total(50)} as x from t"
         cases = [
-            ('query "?q"?', f'query "q" {{ sql = "{QUALIFIED}" }}'),
-            ("view v", f'view "v" "{QUALIFIED}" :postgres("bi", {{ key = "id" }})'),
+            ('query "?q"?', f'query "q" {{ sql = "{NOT_INDEXED}" }}'),
+            ("view v", f'view "v" "{NOT_INDEXED}" :postgres("bi", {{ key = "id" }})'),
         ]
         if self.query(long, None).code != 0:  # newer versions of SQLite grow the parser's stack
             cases += [("view m", f'view "m" "{long}" {{ materialized = true, key = "id" }}')]
