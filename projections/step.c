@@ -29,6 +29,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_housekeeping.h"
+#include "runtime/db/db_query.h"
 #include "runtime/plan/editions/recompute_advice.h"
 
 // Pages are copied to the database file in one go, before a step when the WAL holds this much (some

@@ -6,6 +6,7 @@
 //
 // In memory (tests) there is one connection: the reader borrows the store's, between steps, with
 // the same policy.
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

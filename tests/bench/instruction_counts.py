@@ -52,6 +52,8 @@ def main() -> int:
     parser.add_argument("--whole", action="store_true")
     args = parser.parse_args()
     os.environ["LEAT"] = args.old
+    # With a second core, another thread decodes a varying share of the records.
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     worst = 0.0
     with Server("--topic", "bench.readings=1") as server:
         server.produce("bench.readings", *(reading(i, args.whole) for i in range(args.records)),
