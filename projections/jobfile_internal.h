@@ -235,6 +235,7 @@ struct jobfile {
     struct computed *computed; // NULL: no watched table has computed columns (computed_columns.c)
     struct expiry *expiry;        // NULL: no table has a ttl or a history (expire.c)
     struct history *history;      // NULL: no table has a history (history.c)
+    struct search_indexes *search; // NULL: no table has `search` (search/search_index.c)
     struct opstates *states_open; // the operator states that are open (state.c)
     struct readahead *ahead;      // the threads of readahead.c; NULL until they are needed
     // Materialized views. Each pointer is NULL unless the job needs it.

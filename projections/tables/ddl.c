@@ -20,6 +20,7 @@
 #include <strings.h>
 
 #include "projections/query/query_error_hints.h"
+#include "projections/search/search_layout.h"
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/ddl_internal.h"
 #include "projections/tables/history.h"
@@ -664,6 +665,19 @@ static int build_views(struct db *db, const struct plan *p, struct arena *a, str
     return rc;
 }
 
+static int build_search(struct db *db, const struct plan *p, struct arena *a, struct ddl *out,
+                        struct err *e)
+{
+    for (int i = 0; i < p->n_tables; i++) {
+        const struct plan_table *t = &p->tables[i];
+        int rc = search_layout_build(db, t, &out->tables[i], a, e);
+
+        if (rc < 0)
+            return blame(p, t->line, t->select != NULL ? "view" : "table", t->name, rc, e);
+    }
+    return 0;
+}
+
 int ddl_build_from(struct db *scratch, struct db *file, const struct plan *p, struct arena *a,
                    struct ddl *out, struct err *e)
 {
@@ -681,5 +695,7 @@ int ddl_build_from(struct db *scratch, struct db *file, const struct plan *p, st
         rc = history_build(scratch, p, a, out, e);
     if (rc == 0)
         rc = build_indexes(scratch, p, a, out, e);
-    return rc == 0 ? build_views(scratch, p, a, out, e) : rc;
+    if (rc == 0)
+        rc = build_views(scratch, p, a, out, e);
+    return rc == 0 ? build_search(scratch, p, a, out, e) : rc;
 }

@@ -12,6 +12,7 @@
 // Packed operator state in the rows of an aggregate's table; left out of what people read.
 #define HIDDEN_COLUMN "_leat_state"
 
+struct search_layout;
 struct view_compiled;
 
 struct foreign_key {
@@ -46,6 +47,7 @@ struct jobtable {
     // The table of versions, with the same columns and then valid_from and valid_to; NULL: none.
     struct jobtable *history;
     int64_t history_ms; // how long a version is kept after its end
+    const struct search_layout *search; // the full-text index (search/search_layout.h), or NULL
     // Set for a materialized view. This struct then describes what readers see: the columns of the
     // select, and the declared key, which may be nullable or empty. The table that `create` makes
     // may have hidden columns after them, and another primary key: see view->table.

@@ -21,6 +21,7 @@ enum hook_reader {
     HOOK_VIEW_CHANGES, // the changelogs of materialized views
     HOOK_VIEW_DELTAS,  // their changed rows, for live queries
     HOOK_STAMPS,       // the written values of any table, for live queries
+    HOOK_SEARCH,       // the keys whose searched text has changed
     HOOK_RANGES,       // the values that a running ctx.db:sql writes
     HOOK_READERS
 };

@@ -206,6 +206,11 @@ static const struct setting key_column_settings[] = {
     {0},
 };
 
+static const struct setting search_column_settings[] = {
+    {SETTING("name", TEXT, struct plan_search_column, name), .flags = SETTING_DERIVED},
+    {0},
+};
+
 // The settings that a job cannot write for a table are those of a materialized view.
 #define OF_VIEW (SETTING_DERIVED | SETTING_UNSTORED)
 
@@ -241,6 +246,12 @@ static const struct setting table_settings[] = {
     {SETTING_ARRAY("key", LIST, struct plan_table, key, n_key), .flags = OF_VIEW,
      .rows = key_column_settings, .element_size = sizeof(struct plan_key_column)},
     {SETTING("full_scan", FLAG, struct plan_table, full_scan), .flags = OF_VIEW},
+    {SETTING_ARRAY("search", LIST, struct plan_table, search, n_search), .flags = SETTING_BY_LUA,
+     .rows = search_column_settings, .element_size = sizeof(struct plan_search_column),
+     .type = "string|string[]",
+     .about = "The text columns of a full-text index, which queries read with `search()`.",
+     .example = SEEN "  { search = { \"customer\" } }\n"
+                     "orders:into(seen)"},
     SETTING_LINE(struct plan_table),
     {0},
 };
@@ -277,6 +288,9 @@ static const struct setting view_settings[] = {
                      "view \"newest\" [[ select id from seen where at = (select max(at) from "
                      "seen) ]]\n"
                      "  { materialized = true, key = \"id\", full_scan = true }"},
+    {SPELLING("search"), .type = "string|string[]",
+     .about = "The text columns of a materialized view's full-text index, as for a table.",
+     .example = BUYERS "  { materialized = true, key = \"customer\", search = { \"customer\" } }"},
     SETTING_LINE(struct plan_view),
     {0},
 };

@@ -361,6 +361,10 @@ struct plan_key_column {
     bool was_split; // the job wrote the key as "a, b"
 };
 
+struct plan_search_column {
+    const char *name;
+};
+
 // A table, or a materialized view: a read-only table with a `select` and an empty `body`.
 struct plan_table {
     const char *name;
@@ -369,6 +373,8 @@ struct plan_table {
     int line;
     struct plan_index *indexes;
     int n_indexes;
+    struct plan_search_column *search; // the columns of the full-text index; none: there is none
+    int n_search;
     bool without_rowid;
     const char *ttl; // when rows are deleted, such as "90d after placed_at"; NULL: never
     // Retention of old row versions, such as "30d"; NULL: no history.

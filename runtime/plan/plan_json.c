@@ -58,6 +58,12 @@ static void table_json(const struct plan_table *t, struct buf *out)
     for (int i = 0; i < t->n_indexes; i++)
         json_put_text(out, NULL, t->indexes[i].sql);
     json_put_close(out, ']');
+    if (t->n_search > 0) {
+        json_put_open(out, "search", '[');
+        for (int i = 0; i < t->n_search; i++)
+            json_put_text(out, NULL, t->search[i].name);
+        json_put_close(out, ']');
+    }
     if (t->select != NULL) {
         json_put_text(out, "select", t->select);
         json_put_bool(out, "full_scan", t->full_scan);

@@ -68,7 +68,7 @@ static int fill_column(struct plan_reader *r, const struct value *from, void *it
 static int fill_table(struct plan_reader *r, const struct value *from, void *item, struct err *e)
 {
     struct plan_table *t = item;
-    void *indexes = NULL, *key = NULL;
+    void *indexes = NULL, *key = NULL, *search = NULL;
     int rc;
 
     t->name = json_get_text(from, "name", NULL, r->arena);
@@ -89,6 +89,10 @@ static int fill_table(struct plan_reader *r, const struct value *from, void *ite
         rc = list_of(r, from, &(struct plan_list){"key", sizeof *t->key, fill_column}, &key,
                      &t->n_key, e);
     t->key = key;
+    if (rc == 0)
+        rc = list_of(r, from, &(struct plan_list){"search", sizeof *t->search, fill_column},
+                     &search, &t->n_search, e);
+    t->search = search;
     return rc;
 }
 

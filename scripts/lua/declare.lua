@@ -189,6 +189,21 @@ local function add_table(t)
   return handle(stored, { name = t.name, line = t.line, index = #plan.tables })
 end
 
+-- Converts the option `search`, one column or a list of them, to a list of { name = column }.
+local function search_columns(line, word, written)
+  if written == nil then return nil end
+  local names, list = type(written) == "table" and written or { written }, {}
+  for i, name in ipairs(names) do
+    list[i] = type(name) == "string" and { name = name } or nil
+  end
+  local is_list = list[1] ~= nil
+  for k in pairs(names) do is_list = is_list and list[k] ~= nil end
+  if not is_list then
+    fail(line, 'in %s: search must list text columns, as in search = { "title", "body" }', word)
+  end
+  return list
+end
+
 local table_meta = { __metatable = false }
 table_meta.__call = function(_, name, ...)
   local line = at_load("table")
@@ -208,6 +223,7 @@ stored.__call = function(h, written)
   if before.select then fail(line, "view takes no further argument") end
   local t, o = settings_of(line, declarations.table, before.name, before.columns, written)
   t.line, t.index, t.history = line, before.index, before.history
+  t.search = search_columns(line, "table", o.search) or before.search
   t.dropped = before.dropped or before.ttl and not t.ttl and "ttl"
       or before.without_rowid and o.without_rowid == nil and "without_rowid"
       or before.index[1] and o.index and "index" or nil
@@ -255,7 +271,7 @@ view_kind.__call = function(h, written)
   data[h].has_options = true
   local _, o = settings_of(line, declarations.view, v.name, v.sql, written)
   if not own_option(line, "view", o, "materialized", "boolean") then
-    for _, name in ipairs { "key", "index", "full_scan" } do
+    for _, name in ipairs { "key", "index", "full_scan", "search" } do
       if o[name] ~= nil then fail(line, "view %s: %s needs materialized = true", v.name, name) end
     end
     return h
@@ -270,6 +286,7 @@ view_kind.__call = function(h, written)
     key = string_list(line, "key", "name", key),
     index = string_list(line, "index", "sql", own_option(line, "view", o, "index", "table")),
     full_scan = own_option(line, "view", o, "full_scan", "boolean"),
+    search = search_columns(line, "view", o.search),
   }
 end
 

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The stored layout of a full-text index: an FTS5 table with its own copy of the text, and a table
+// that maps primary keys to its rowids. For a table or materialized view T with two searched
+// columns and a primary key of one text:
+//
+//   CREATE VIRTUAL TABLE _leat_search_T_fts USING fts5(c0, c1, tokenize = '...')
+//   CREATE TABLE _leat_search_T_keys (id INTEGER PRIMARY KEY, k0 TEXT NOT NULL, UNIQUE (k0))
+//
+// c0, c1, ... are the columns in the order of `search`, and k0, k1, ... those of the stored primary
+// key, which in a view may be hidden ones. They are numbered because FTS5 reserves names such as
+// `rank`. FTS5 adds its shadow tables, whose names begin with that of the first table. After each
+// commit, every row of T has exactly one row in each of the two tables:
+//
+//   SELECT t.* FROM _leat_search_T_fts AS f
+//     CROSS JOIN _leat_search_T_keys AS k ON k.id = f.rowid
+//     CROSS JOIN T AS t ON t.slug = k.k0
+//    WHERE f._leat_search_T_fts MATCH ?1
+//
+// The ids depend on the order of the writes, so no result may depend on them. There are no prefix
+// indexes: each would store every word again, and ranking visits all matches of a prefix anyway.
+#ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_LAYOUT_H
+#define LEAT_PROJECTIONS_SEARCH_SEARCH_LAYOUT_H
+
+#include "projections/tables/ddl.h"
+
+#define SEARCH_PREFIX "_leat_search_"
+#define SEARCH_FTS_NAME SEARCH_PREFIX "%s_fts"
+#define SEARCH_KEYS_NAME SEARCH_PREFIX "%s_keys"
+#define SEARCH_TOKENIZER "unicode61 remove_diacritics 2"
+
+struct search_layout {
+    const char *fts, *keys;        // the names of the two tables, which need no quotes
+    const char *create;            // the statements that create both
+    const struct jobtable *stored; // T as it is stored; its `pk` gives k0, k1, ...
+    int *columns;                  // for c0, c1, ..., the index in the columns of T and of `stored`
+    int n_columns;
+    const char *join; // the condition that the row `t` of T belongs to the row `k` of the keys
+};
+
+// Checks the `search` of a table or a compiled view, creates its index in `scratch`, and sets
+// t->search. The caller adds the place and the table's name to an error.
+int search_layout_build(struct db *scratch, const struct plan_table *declared, struct jobtable *t,
+                        struct arena *a, struct err *e) LEAT_CHECKED;
+
+#endif
