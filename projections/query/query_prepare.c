@@ -7,6 +7,7 @@
 #include "projections/query/query_internal.h"
 #include "projections/query/query_tables.h"
 #include "projections/jobfile_internal.h"
+#include "projections/search/search_query.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_prepare.h"
 #include "projections/sql/stored_views.h"
@@ -34,7 +35,7 @@ int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, str
 
     db_set_policy(r->db, &policy);
     rc =
-        db_prepare_bytes(r->db, stored_views_supply(r->ddl, sql_fence(sql, false, &a), &a), out, e);
+        search_prepare(r->db, r->ddl, stored_views_supply(r->ddl, sql_fence(sql, false, &a), &a), out, e);
     arena_deinit(&a);
     // On a hardened connection a policy always stands: ours is lifted for our own statements only.
     if (r->borrowed)

@@ -3,6 +3,7 @@
 // Compares SQLite's query plan with the conditions in the query's syntax tree.
 #include "projections/query/query_scans.h"
 
+#include "projections/search/search_query.h"
 #include "projections/sql/sql_tree.h"
 #include "runtime/db/db_query.h"
 
@@ -71,7 +72,7 @@ int query_scans_warn(const struct sql_request *q, const struct plan *p,
     struct arena a = {0};
     struct db_stmt *s = NULL;
     const char *explain = arena_printf(&a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(q->sql));
-    int rc = db_prepare(q->db, explain, &s, NULL) == 0 ? db_next(s, e) : 0;
+    int rc = search_prepare(q->db, q->ddl, bytes_str(explain), &s, NULL) == 0 ? db_next(s, e) : 0;
 
     for (; rc == 1; rc = db_next(s, e))
         for (int i = 0; i < p->n_tables; i++) {

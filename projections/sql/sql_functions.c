@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "projections/search/search_query.h"
 #include "projections/sql/sql_types_internal.h"
 #include "projections/sql/wide_decimal.h"
 #include "runtime/base/datetime.h"
@@ -398,5 +399,7 @@ int sql_functions_install(struct db *db, struct err *e)
     rc = sql_functions_add(db, functions, ARRAY_LEN(functions), e);
     if (rc == 0)
         rc = wide_functions_install(db, e);
+    if (rc == 0)
+        rc = search_functions_install(db, e);
     return rc == 0 ? sql_zones_install(db, e) : rc;
 }

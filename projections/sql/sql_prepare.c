@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "projections/query/query_error_hints.h"
+#include "projections/search/search_query.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_hidden_columns.h"
 #include "projections/sql/stored_views.h"
@@ -24,11 +25,11 @@ static int prepare_written(struct sql_request *q, struct arena *a, struct sql_pr
                            struct err *e)
 {
     struct err why = {0};
-    int rc = db_prepare_bytes(q->db, with_views(q, q->sql, a), &out->s, &why);
+    int rc = search_prepare(q->db, q->ddl, with_views(q, q->sql, a), &out->s, &why);
 
     // SQLite counts the hidden columns of a materialized view in `*`.
     if (rc < 0 && strstr(why.text, " columns") != NULL && sql_hide_columns(q, a, NULL))
-        rc = db_prepare_bytes(q->db, with_views(q, q->sql, a), &out->s, &why);
+        rc = search_prepare(q->db, q->ddl, with_views(q, q->sql, a), &out->s, &why);
     // A view that is supplied as a CTE has its conversions already.
     if (rc < 0 && strstr(why.text, "stack overflow") != NULL &&
         with_views(q, q->sql, a).p != q->sql.p)
@@ -94,7 +95,7 @@ static int prepare_converted(const struct sql_request *q, struct arena *a, struc
     struct db_stmt *converted = NULL;
     struct err why = {0};
 
-    if (db_prepare_bytes(q->db, out->typed.sql, &converted, &why) < 0) {
+    if (search_prepare(q->db, q->ddl, out->typed.sql, &converted, &why) < 0) {
         if (q->json) // a materialized view runs its stages, which SQLite may still accept
             return 0;
         if (out->typed.converts || !align_types(&out->typed, out->s, a))
@@ -131,7 +132,9 @@ int sql_prepare(const struct sql_request *q, const struct db_policy *policy, str
     *out = (struct sql_prepared){0};
     if (policy != NULL)
         db_set_policy(q->db, policy);
-    int rc = prepare_written(&asked, a, out, e);
+    int rc = q->json ? search_refuse(q->sql, SEARCH_IN_VIEW, e) : 0;
+    if (rc == 0)
+        rc = prepare_written(&asked, a, out, e);
     if (rc < 0)
         return rc;
     // SQLite does not report a table that is only joined with USING. sql_types prepares a statement

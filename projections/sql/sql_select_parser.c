@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/search/search_query.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_tree_record.h"
 #include "projections/sql/sql_with.h"
@@ -166,6 +167,30 @@ static void read_function(struct typer *t, struct sql_relation *out)
     tree_from(t, out, FROM_FUNCTION, mark);
 }
 
+// Parses the arguments of search(). Its rows are those of a view, whose condition has the text.
+static void read_search(struct typer *t, struct sql_relation *out)
+{
+    size_t at = t->at;
+    bool keeps_views = t->keeps_views;
+
+    typer_expect(t, "(");
+    const struct jobtable *table = ddl_readable(t->ddl, typer_take_name(t));
+    typer_expect(t, ",");
+    struct sql_item text = sql_expression(t);
+    struct sql_expr *node = tree_pop(t);
+    sql_to_display(t, &text);
+    typer_expect(t, ")");
+    if (table == NULL || t->unparsed != NULL || t->rc < 0) {
+        typer_give_up(t, "the columns of search are not known");
+        return;
+    }
+    t->keeps_views = true;
+    read_view(t, &(struct jobview){.name = "search", .sql = search_model(table, t->arena)}, at, out);
+    t->keeps_views = keeps_views;
+    if (out->from != NULL)
+        out->from->select->parts[0]->where = sql_expr_new(t->arena, EXPR_CALL, "search", &node, 1);
+}
+
 static void read_named(struct typer *t, struct sql_relation *out)
 {
     struct sql_cte *cte = NULL;
@@ -179,7 +204,7 @@ static void read_named(struct typer *t, struct sql_relation *out)
         cte = sql_with_find(t, out->name);
     }
     if (typer_is(t, "(")) {
-        read_function(t, out);
+        (strcasecmp(out->name, "search") == 0 ? read_search : read_function)(t, out);
         return;
     }
     const struct jobview *view = cte == NULL ? ddl_view(t->ddl, out->name) : NULL;

@@ -21,6 +21,7 @@
 
 #include "projections/query/query_error_hints.h"
 #include "projections/search/search_layout.h"
+#include "projections/search/search_query.h"
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/ddl_internal.h"
 #include "projections/tables/history.h"
@@ -486,8 +487,10 @@ static int build_view(struct db *db, const struct ddl *d, const struct plan_view
     struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
     struct buf sql = BUF_EMPTY;
     struct db_stmt *s = NULL;
-    int rc;
+    int rc = search_refuse(q.sql, SEARCH_IN_VIEW, e);
 
+    if (rc < 0)
+        return rc;
     if (sql_hide_columns(&q, a, NULL) && db_prepare_bytes(db, q.sql, &s, NULL) < 0)
         q.sql = bytes_str(v->sql); // check.c warns of it
     db_stmt_free(s);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/search/search_query.h"
 #include "projections/tables/changes.h"
 #include "projections/tables/history.h"
 #include "projections/tables/hook.h"
@@ -207,6 +208,8 @@ static int find_statement(struct jobfile *jf, struct bytes sql, struct db_stmt *
     if (kept->n == STATEMENTS_MAX)
         rows_forget_statements(rows_of(jf)); // texts with values in them never come again
     rc = check_words(sql, e);
+    if (rc == 0)
+        rc = search_refuse(sql, SEARCH_IN_STEP, e);
     if (rc == 0 && has_wide_column(&jf->ddl))
         rc = encode_wide(jf, sql, &encoded, e);
     if (rc >= 0)

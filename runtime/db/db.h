@@ -232,6 +232,9 @@ struct db_policy {
 // Sets the policy; NULL lifts it for leat's own SQL. A reader starts with a policy that refuses
 // every table. Statements that are already prepared are not checked again.
 void db_set_policy(struct db *db, const struct db_policy *p);
+// Suspends the policy, or resumes it, around leat's own SQL inside another statement. Returns the
+// previous setting.
+bool db_set_trusted(struct db *db, bool trusted);
 // Makes a connection read-only, and gives it a policy that refuses everything.
 int db_guard_reader(struct db *db, struct err *e) LEAT_CHECKED;
 // Statements stop with LEAT_ETIMEDOUT past this moment of the clock's mono_ns; 0 = none.

@@ -17,6 +17,7 @@
 // bounded by the limit on their pattern.
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #include "runtime/db/db_internal.h"
@@ -178,7 +179,10 @@ static int on_authorize(void *ctx, int action, const char *a1, const char *a2, c
         if (strcmp(a1, "json_each") == 0 || strcmp(a1, "json_tree") == 0)
             return SQLITE_OK;
         // Without a database, the name may be that of a CTE, and none of its columns is read.
-        return dbname != NULL ? ask(db, DB_ACCESS_READ, a1, a2, via) : SQLITE_OK;
+        // A full-text index takes a query as an argument even then.
+        if (dbname == NULL && strncasecmp(a1, "_leat_search_", strlen("_leat_search_")) != 0)
+            return SQLITE_OK;
+        return ask(db, DB_ACCESS_READ, a1, a2, via);
     case SQLITE_FUNCTION:
         return function_allowed(a2) ? SQLITE_OK : SQLITE_DENY;
     case SQLITE_INSERT:
@@ -204,6 +208,14 @@ static int on_authorize(void *ctx, int action, const char *a1, const char *a2, c
 void db_set_policy(struct db *db, const struct db_policy *p)
 {
     db->policy = p != NULL ? *p : (struct db_policy){0};
+}
+
+bool db_set_trusted(struct db *db, bool trusted)
+{
+    bool was_trusted = db->trusted;
+
+    db->trusted = trusted;
+    return was_trusted;
 }
 
 // Once, at open: each call of sqlite3_set_authorizer makes all prepared statements be prepared

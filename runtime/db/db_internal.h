@@ -112,7 +112,7 @@ struct db {
     // up; 0: no limit, or not yet known.
     int64_t cpu_limit_ns, cpu_end_ns;
     struct db_policy policy; // may == NULL: no policy
-    bool trusted;            // one of `own` is being prepared or run: the policy is not asked
+    bool trusted;            // leat's own SQL is being prepared or run: the policy is not asked
     struct random random;    // the source of random() once db_set_now was called
     bool seeded;
     int64_t page_bytes, cache_bytes;

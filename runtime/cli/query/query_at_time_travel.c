@@ -2,6 +2,7 @@
 #include "runtime/cli/query/query_at_time_travel.h"
 
 #include "projections/inspect/time_travel_rows.h"
+#include "projections/search/search_query.h"
 #include "runtime/jobs/replay/rerun_steps.h"
 #include "runtime/cli/query/replay_command.h"
 
@@ -44,6 +45,8 @@ int query_at(struct query_run *in, const struct query_spec *q, struct err *e)
         return err_set(e, LEAT_EUSAGE, "--live cannot be combined with --at");
     if (q->name != NULL && (named = query_run_named(in, q->name, e)) == NULL)
         return LEAT_ENOTFOUND;
+    if (search_refuse(bytes_str(named != NULL ? named->sql : q->sql), SEARCH_IN_TIME_TRAVEL, e) < 0)
+        return LEAT_EINVAL;
     // The copy is read through the WAL index that `in` has opened.
     int rc = read_guard_check(&in->guard, replay_begin(&p, a, &in->shards, e), e);
     if (rc == 0)

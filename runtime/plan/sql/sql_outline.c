@@ -12,6 +12,7 @@ struct level {
     enum sql_clause clause;
     bool has_select;
     size_t first_use, first_cte; // the first of each that belong to the level
+    bool is_search;              // the arguments of search(), whose use precedes `first_use`
 };
 
 // What a name is if it comes next.
@@ -81,6 +82,48 @@ static struct bytes text_since(const struct outliner *o, const uint8_t *start)
 
 // --- tables ---
 
+static void read_alias(struct outliner *o, struct sql_table_use *use)
+{
+    if (advance_to(o, "as") || sql_is_alias(look_ahead(o, 1))) {
+        advance(o);
+        use->alias = sql_name(o->token, o->arena);
+    }
+}
+
+static void begin_level(struct outliner *o)
+{
+    ARRAY_PUSH(o->outer, o->n_outer, o->cap_outer, o->level);
+    o->level = (struct level){.first_use = count_uses(&o->uses), .first_cte = o->n_ctes};
+}
+
+// Lists a call of search(), and enters its parentheses.
+static void begin_search(struct outliner *o)
+{
+    struct sql_token table = look_ahead(o, 2), comma = look_ahead(o, 3);
+    struct sql_table_use use = {
+        .name = "", .name_text = o->token.text, .text = o->token.text, .is_search = true};
+
+    if (table.kind == SQL_STRING && sql_is_punct(comma, ',')) {
+        use.name = sql_name(table, o->arena);
+        use.search_text.p = comma.text.p + 1;
+    }
+    buf_append(&o->uses, &use, sizeof use);
+    advance(o);
+    begin_level(o);
+    o->level.is_search = true;
+}
+
+// Completes the use at the closing parenthesis.
+static void end_search(struct outliner *o)
+{
+    struct sql_table_use *use = (struct sql_table_use *)(void *)o->uses.p + o->level.first_use - 1;
+
+    if (use->search_text.p != NULL)
+        use->search_text.n = (size_t)(o->token.text.p - use->search_text.p);
+    read_alias(o, use);
+    use->text = text_since(o, use->text.p);
+}
+
 static void add_use(struct outliner *o, enum expected place)
 {
     const uint8_t *start = o->token.text.p;
@@ -91,14 +134,15 @@ static void add_use(struct outliner *o, enum expected place)
         advance(o);
     // A table-valued function is not listed. SQLite takes x IN t() for x IN t.
     if (place != WRITTEN_TABLE && sql_is_punct(look_ahead(o, 1), '(') &&
-        !sql_is_punct(look_ahead(o, 2), ')'))
+        !sql_is_punct(look_ahead(o, 2), ')')) {
+        if (place == FROM_ITEM && !use.has_schema && sql_is(o->token, "search"))
+            begin_search(o);
         return;
+    }
     use.name = sql_name(o->token, o->arena);
     use.name_text = text_since(o, start);
-    if (place == FROM_ITEM && (advance_to(o, "as") || sql_is_alias(look_ahead(o, 1)))) {
-        advance(o);
-        use.alias = sql_name(o->token, o->arena);
-    }
+    if (place == FROM_ITEM)
+        read_alias(o, &use);
     use.text = text_since(o, start);
     buf_append(&o->uses, &use, sizeof use);
 }
@@ -111,7 +155,7 @@ static void end_level(struct outliner *o)
     for (; o->n_ctes > o->level.first_cte; o->n_ctes--)
         for (size_t i = o->level.first_use; i < count_uses(&o->uses); i++)
             uses[i].is_shadowed |=
-                !uses[i].has_schema && strcasecmp(uses[i].name, o->ctes[o->n_ctes - 1]) == 0;
+                !uses[i].has_schema && !uses[i].is_search && strcasecmp(uses[i].name, o->ctes[o->n_ctes - 1]) == 0;
 }
 
 // --- clauses ---
@@ -200,8 +244,7 @@ static void continue_clause(struct outliner *o)
 
     o->expected = NO_TABLE;
     if (sql_is_punct(t, '(')) {
-        ARRAY_PUSH(o->outer, o->n_outer, o->cap_outer, o->level);
-        o->level = (struct level){.first_use = count_uses(&o->uses), .first_cte = o->n_ctes};
+        begin_level(o);
         if (expected == FROM_ITEM) { // a join in parentheses, unless a select follows
             o->level.clause = CLAUSE_FROM;
             o->expected = FROM_ITEM;
@@ -209,6 +252,8 @@ static void continue_clause(struct outliner *o)
     } else if (sql_is_punct(t, ')') && o->n_outer == 0) {
         o->out.tables.is_all = true;
     } else if (sql_is_punct(t, ')')) {
+        if (o->level.is_search)
+            end_search(o);
         end_level(o);
         o->level = o->outer[--o->n_outer];
     } else if (sql_is_any(t, ": @")) { // a parameter may be named like a keyword

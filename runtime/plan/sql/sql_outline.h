@@ -16,6 +16,10 @@ struct sql_table_use {
     const char *alias;      // NULL if it has none
     struct bytes name_text; // the name as it is written, with its schema
     struct bytes text;      // the name and the alias as they are written
+    // The use is search('name', TEXT): `name_text` is the word search, and `text` the whole call
+    // with its alias. `search_text` is TEXT, or empty if the call has another form.
+    bool is_search;
+    struct bytes search_text;
     bool has_schema;
     bool follows_in;  // it is the operand of IN, which takes no alias
     bool is_shadowed; // a CTE has this name, or that of a view through which it was found
