@@ -8,6 +8,7 @@
 #include "projections/jobfile_internal.h"
 
 #include "projections/dlq/pooled_format.h"
+#include "projections/search/search_index.h"
 #include "projections/system_tables.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/diagnostic.h"
@@ -102,7 +103,7 @@ int formats_take_up(struct jobfile *jf, struct err *e)
 
     if (rc < 0)
         return rc;
-    if (format == JF_FORMAT_POOLED)
+    if (format == JF_FORMAT_POOLED || format == JF_FORMAT_SEARCH)
         return 0;
     if (format > JF_FORMAT)
         return err_set(e, LEAT_EUNSUPPORTED,

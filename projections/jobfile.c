@@ -32,6 +32,7 @@
 #include "projections/tables/hook.h"
 #include "projections/jobfile_internal.h"
 #include "projections/page_size.h"
+#include "projections/search/search_index.h"
 #include "projections/system_tables.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/sink_queues.h"
@@ -187,11 +188,13 @@ static int append_drop(void *drops, struct db_stmt *s)
 static int start_over(struct jobfile *jf, struct err *e)
 {
     struct buf drops = BUF_EMPTY;
-    int rc = db_each(jf->db,
+    int rc = search_index_drop_all(jf, e); // only FTS5 may drop its shadow tables
+
+    if (rc == 0)
+        rc = db_each(jf->db,
                      "SELECT type, name FROM sqlite_schema WHERE type IN ('view', 'table')"
                      " AND name NOT GLOB 'sqlite_*' ORDER BY type DESC",
                      NULL, append_drop, &drops, e);
-
     if (rc == 0)
         rc = db_exec(jf->db, buf_cstr(&drops), e);
     buf_deinit(&drops);
@@ -251,6 +254,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = system_tables_complete(jf->db, e);
     if (rc == 0 && jf->plan != NULL)
         rc = sink_queues_declare(jf->db, jf->plan, e);
+    if (rc == 0 && jf->plan != NULL)
+        rc = search_index_open(jf, e);
     if (rc == 0)
         rc = view_maintenance_open(jf, e);
     if (rc == 0)
@@ -274,6 +279,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = o->upgraded(o->upgraded_arg, &jf->store, e);
         jf->in_step = false;
     }
+    if (rc == 0)
+        rc = search_index_flush(jf, e);
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);
@@ -634,6 +641,7 @@ void jobfile_close(struct store *s)
     changes_unload(jf);
     mirror_capture_unload(jf);
     view_maintenance_unload(jf);
+    search_index_unload(jf);
     hook_unload(jf);
     states_unload(jf);
     deliveries_unload(jf);

@@ -14,7 +14,7 @@ static bool is_narrow(const struct jobtable *t)
     for (int i = 0; i < t->n_columns; i++)
         if (t->columns[i].type == LOGICAL_JSON || t->columns[i].type == LOGICAL_BLOB)
             return false;
-    return t->n_columns <= NARROW_COLUMNS_MAX;
+    return t->n_columns <= NARROW_COLUMNS_MAX && t->search == NULL; // FTS5 writes blocks of 4 KB
 }
 
 static bool stores_narrow_rows(const struct plan *p, const struct ddl *d)

@@ -6,6 +6,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/dlq/pooled_format.h"
+#include "projections/search/search_index.h"
 #include "projections/dlq/parked_file.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
@@ -289,9 +290,15 @@ int park_get(struct store *store, int64_t id, struct arena *a, struct parked_row
 
 static int set_format(struct jobfile *jf, int format, struct err *e)
 {
+    int64_t stored = 0;
     int rc = jf_inside(jf, e);
 
-    return rc < 0 ? rc : jf_error(jf, jf_meta_put_int(jf, "format", format, e), e);
+    if (rc < 0)
+        return rc;
+    rc = jf_meta_int(jf, "format", 0, &stored, e);
+    if (rc == 0 && stored != JF_FORMAT_SEARCH) // which stands for either
+        rc = jf_meta_put_int(jf, "format", format, e);
+    return jf_error(jf, rc, e);
 }
 
 // Entities are folded into slots, which bounds the table however long a record stays parked.

@@ -5,7 +5,8 @@
 //   begin            BEGIN IMMEDIATE; nobody else may have written since it was opened
 //   savepoint...     one per record whose path writes rows at once; only counted in an
 //                    optimistic step (tables/write_back.h)
-//   commit           views, marks, owner_epoch, offsets compared and set, commit row, COMMIT
+//   commit           views, search indexes, marks, owner_epoch, offsets compared and set, commit
+//                    row, COMMIT
 //
 // How it fails. An error of a record leaves the transaction open; the caller rolls back to its
 // savepoint. An error of the machine ends in abort: the file is as it was before begin, and what
@@ -16,6 +17,7 @@
 
 #include "projections/dlq/inherited_actions.h"
 #include "projections/journal_retention.h"
+#include "projections/search/search_index.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
 #include "projections/tables/changes.h"
@@ -66,6 +68,7 @@ static void forget_step(struct jobfile *jf, bool committed)
     changes_forget(jf);
     history_forget(jf);
     mirror_capture_forget(jf);
+    search_index_forget(jf);
     deliveries_forget(jf);
     view_maintenance_end_step(jf, committed);
 }
@@ -174,6 +177,9 @@ static int step_savepoint(struct store *s, struct err *e)
     int rc;
 
     ASSERT(jf->in_step && jf->n_saves < JF_SAVEPOINTS_MAX);
+    if (jf->search != NULL && jf->n_saves == 0 && search_index_is_due(jf) &&
+        ((rc = jf_inside(jf, e)) != 0 || (rc = search_index_flush(jf, e)) != 0))
+        return rc;
     rc = write_back_savepoint(jf, &mark, e);
     if (rc == 0 && mark == WRITE_BACK_REAL_SAVEPOINT)
         rc = db_savepoint(jf->db, e);
@@ -268,6 +274,8 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
         rc = write_back_flush(jf, e);
     if (rc == 0)
         rc = view_maintenance_before_commit(jf, e);
+    if (rc == 0)
+        rc = search_index_flush(jf, e);
     if (rc == 0)
         rc = mirror_capture_flush(jf, e);
     if (rc == 0)

@@ -8,6 +8,7 @@
 #include "projections/deploy/missing_state.h"
 #include "projections/deploy/version_pair_databases.h"
 #include "projections/deploy/view_upgrade.h"
+#include "projections/search/search_index.h"
 #include "projections/state/state_rows.h"
 #include "projections/views/view_changes.h"
 #include "projections/views/view_handover.h"
@@ -124,6 +125,7 @@ static bool copy_table(struct pair *p, const char *table)
     pair_run(p, "DELETE FROM main.\"%w\"", table);
     pair_run(p, "INSERT INTO main.\"%w\" (%s) SELECT %s FROM old.\"%w\"", table, columns, columns,
              table);
+    pair_run(p, SEARCH_INVALIDATE_SQL "%Q", table);
     pair_run(p, "DELETE FROM main._leat_history_writes WHERE \"table\" = %Q", table);
     if (pair_columns(p, "_leat_history_writes", false) != NULL)
         pair_run(p,
@@ -183,9 +185,10 @@ static void copy_parked(struct pair *p, const struct lineage *l)
                 " FROM old._leat_parked o WHERE o.id = n.id) WHERE id IN"
                 " (SELECT id FROM old._leat_parked)");
     pair_run(p,
-             "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
-             " WHERE name = 'format' AND value = %d",
-             JF_FORMAT_POOLED);
+             "UPDATE main._leat_meta SET value = max(value, %d) WHERE name = 'format'"
+             " AND (SELECT value FROM old._leat_meta WHERE name = 'format') >= %d"
+             " AND EXISTS (SELECT 1 FROM old._leat_writes)",
+             JF_FORMAT_POOLED, JF_FORMAT_POOLED);
     pair_run(p, "INSERT INTO main._leat_writes SELECT * FROM old._leat_writes WHERE true"
                 " ON CONFLICT DO UPDATE SET entity = iif(entity = excluded.entity, entity, NULL),"
                 " rank = max(rank, excluded.rank)");

@@ -294,6 +294,23 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
     finding_add(f, &d);
 }
 
+// Returns a table's search index as a difference names it, or "" if it has none.
+static const char *search_text(struct finding *f, const struct sketch_table *t)
+{
+    struct value columns = json_get(&t->config, "search", f->arena), v;
+    const char *list = "";
+    struct value_iter it;
+    struct bytes none;
+
+    if (value_count(&columns) == 0)
+        return "";
+    value_iter_init(&it, &columns, f->arena);
+    while (value_iter_next(&it, &none, &v, NULL) == 1)
+        if (v.type == VALUE_TEXT)
+            list = arena_printf(f->arena, "%s%s%.*s", list, list[0] ? ", " : "", BYTES_FMT(v.s));
+    return arena_printf(f->arena, TEXT_INDEX "for search in %s", list);
+}
+
 void find_indexes(struct finding *f, const struct sketch_table *was, const struct sketch_table *is)
 {
     struct value old = json_get(&was->config, "indexes", f->arena),
@@ -301,6 +318,12 @@ void find_indexes(struct finding *f, const struct sketch_table *was, const struc
 
     indexes_only_in(f, is, '+', &new, &old);
     indexes_only_in(f, is, '-', &old, &new);
+
+    const char *searched = search_text(f, was), *searches = search_text(f, is);
+    if (searches[0] && strcmp(searched, searches) != 0)
+        table_differs(f, is, '+', searches, NULL)->scope = SCOPE_INDEX;
+    if (searched[0] && strcmp(searched, searches) != 0)
+        table_differs(f, is, '-', searched, NULL)->scope = SCOPE_INDEX;
 }
 
 static void compare_options(struct finding *f, const struct sketch_table *was,

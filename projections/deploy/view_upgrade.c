@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/search/search_index.h"
 #include "projections/sql/sql_types.h"
 #include "projections/deploy/view_diff.h"
 #include "projections/deploy/view_outputs.h"
@@ -142,7 +143,8 @@ static int drop_view(struct jobfile *jf, const char *view, struct err *e)
         "DELETE FROM _leat_parts WHERE kind = 'table' AND name = ?1",
         "DELETE FROM _leat_parts WHERE kind = 'view' AND name = ?1 AND content <> ?2",
         "DELETE FROM _leat_columns WHERE \"table\" = ?1",
-        "DELETE FROM _leat_view_errors WHERE view = ?1"};
+        "DELETE FROM _leat_view_errors WHERE view = ?1",
+        (SEARCH_INVALIDATE_SQL "?1")};
     const struct db_arg *args = DB_ARGS(db_str(view), db_str(VIEW_MIGRATED));
     struct buf drops = BUF_EMPTY;
     int rc = db_each(jf->db, "SELECT name FROM _leat_parts WHERE kind = 'stage' AND content = ?1",

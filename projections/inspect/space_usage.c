@@ -2,6 +2,7 @@
 #include "projections/inspect/space_usage.h"
 
 #include "projections/page_size.h"
+#include "projections/search/search_layout.h"
 #include "projections/state/state_rows.h"
 #include "projections/views/view_stage.h"
 #include "runtime/base/array.h"
@@ -13,6 +14,7 @@
 // Each B-tree with its kind and its owner. A job cannot use the names that leat gives its tables.
 static const char trees_sql[] =
     "SELECT s.name, CASE WHEN p.name = tbl_name THEN iif(type = 'index', 'index', p.kind)"
+    "  WHEN tbl_name GLOB '" SEARCH_PREFIX "*' THEN 'search index'"
     "  WHEN p.kind = 'view' THEN 'view stages' WHEN p.kind = 'table' THEN 'history'"
     "  ELSE 'system' END, CASE WHEN p.name = tbl_name AND type = 'index' THEN tbl_name || ' ('"
     "  || (SELECT group_concat(coalesce(name, 'expression'), ', ') FROM pragma_index_info(s.name))"
@@ -20,7 +22,9 @@ static const char trees_sql[] =
     " FROM sqlite_schema s LEFT JOIN (SELECT name, max(kind) AS kind FROM _leat_parts"
     "  WHERE kind IN ('table', 'view') GROUP BY name) p" // a materialized view is of both kinds
     "  ON (tbl_name IN (p.name, p.name || '__history')"
-    "  OR rtrim(tbl_name, '0123456789') = '" VIEW_STAGE_PREFIX "' || p.name || '_')"
+    "  OR rtrim(tbl_name, '0123456789') = '" VIEW_STAGE_PREFIX "' || p.name || '_'"
+    "  OR tbl_name = '" SEARCH_PREFIX "' || p.name || '_keys'"
+    "  OR tbl_name GLOB '" SEARCH_PREFIX "' || p.name || '_fts_*')"
     " WHERE rootpage > 0 GROUP BY s.name";
 
 struct scan {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/search/search_layout.h"
 
-#include <string.h>
 #include <strings.h>
 
 #include "projections/views/compile/view_compile.h"
+#include "runtime/db/db_inspect.h"
 #include "runtime/db/db_query.h"
 
 static int find_column(const struct jobtable *t, const char *name, struct arena *a, struct err *e)
@@ -30,31 +30,73 @@ static int find_column(const struct jobtable *t, const char *name, struct arena 
                    texts[0] ? "The text columns are " : "Add a text column", texts);
 }
 
-// Returns the declared type that stores the key's values as they are.
-static const char *key_type(const struct column *c)
+// The lists in the statements of an index, each with a part for every column of the key.
+struct key_lists {
+    struct arena *arena;
+    int n;
+    const char *columns, *names, *values, *join, *is_same;
+};
+
+// A key is found in T by its collation. The index tells keys apart by their bytes, so that a change
+// of case is a deletion and an insertion.
+static int add_key_column(void *arg, struct db_stmt *row)
 {
-    return c->type == LOGICAL_ANY ? "BLOB" : logical_storage(c->type);
+    struct key_lists *k = arg;
+    struct arena *a = k->arena;
+    const char *name = db_quoted((const char *)db_column_text(row, 0).p, a);
+    const char *comma = k->n > 0 ? ", " : "";
+
+    k->columns = arena_printf(a, "%sk%d %.*s NOT NULL, ", k->columns, k->n,
+                              BYTES_FMT(db_column_text(row, 1)));
+    k->names = arena_printf(a, "%s%sk%d", k->names, comma, k->n);
+    k->values = arena_printf(a, "%s%s%s", k->values, comma, name);
+    k->join = arena_printf(a, "%s%st.%s = k.k%d COLLATE %.*s", k->join, k->n > 0 ? " AND " : "",
+                           name, k->n, BYTES_FMT(db_column_text(row, 2)));
+    k->is_same = arena_printf(a, "%s AND +t.%s = k.k%d COLLATE BINARY", k->is_same, name, k->n);
+    k->n++;
+    return 0;
 }
 
-static void write_statements(struct search_layout *s, struct arena *a)
+// Selects the name of each column of a key, a type that keeps its values, and its collation.
+static const char key_columns_sql[] =
+    "SELECT c.name, iif(upper(c.type) IN ('ANY', ''), 'BLOB', upper(c.type)),"
+    " coalesce((SELECT x.coll FROM pragma_index_list(?1) i, pragma_index_xinfo(i.name) x"
+    "  WHERE i.origin = 'pk' AND x.name = c.name), 'BINARY')"
+    " FROM pragma_table_xinfo(?1) c WHERE c.pk > 0 ORDER BY c.pk";
+
+static void write_statements(struct search_layout *s, const struct key_lists *k, struct arena *a)
 {
-    const char *texts = "", *columns = "", *key = "";
+    const char *table = db_quoted(s->stored->name, a), *columns = "", *texts = "", *differs = "";
+    const char *first_key = db_quoted(s->stored->columns[s->stored->pk[0]].name, a);
+    bool is_computed = false;
 
-    for (int i = 0; i < s->n_columns; i++)
-        texts = arena_printf(a, "%sc%d, ", texts, i);
-    s->join = "";
-    for (int i = 0; i < s->stored->n_pk; i++) {
-        const struct column *c = &s->stored->columns[s->stored->pk[i]];
+    for (int i = 0; i < s->n_columns; i++) {
+        const struct column *c = &s->stored->columns[s->columns[i]];
+        const char *name = db_quoted(c->name, a);
 
-        columns = arena_printf(a, "%sk%d %s NOT NULL, ", columns, i, key_type(c));
-        key = arena_printf(a, "%s%sk%d", key, i > 0 ? ", " : "", i);
-        s->join = arena_printf(a, "%s%st.%s = k.k%d", s->join, i > 0 ? " AND " : "",
-                               db_quoted(c->name, a), i);
+        columns = arena_printf(a, "%sc%d, ", columns, i);
+        texts = arena_printf(a, "%s, t.%s", texts, name);
+        differs = arena_printf(a, "%s OR d.c%d IS NOT t.%s COLLATE BINARY", differs, i, name);
+        is_computed = is_computed || c->is_virtual;
     }
+    s->join = k->join;
     s->create = arena_printf(a,
                              "CREATE VIRTUAL TABLE %s USING fts5(%stokenize = '%s');"
                              "CREATE TABLE %s (id INTEGER PRIMARY KEY, %sUNIQUE (%s));",
-                             s->fts, texts, SEARCH_TOKENIZER, s->keys, columns, key);
+                             s->fts, columns, SEARCH_TOKENIZER, s->keys, k->columns, k->names);
+    s->stale = arena_printf(a,
+                            "SELECT k.id, t.%s NOT NULL, d.id NOT NULL%s FROM %s AS k"
+                            " LEFT JOIN %s AS t ON %s%s LEFT JOIN %s_content AS d ON d.id = k.id"
+                            " WHERE k.id BETWEEN ?1 AND ?2 AND (t.%s IS NULL OR d.id IS NULL%s)"
+                            " ORDER BY k.id",
+                            first_key, texts, s->keys, table, k->join, k->is_same, s->fts,
+                            first_key, differs);
+    s->add_keys = arena_printf(a, "INSERT OR IGNORE INTO %s SELECT NULL, %s FROM %s", s->keys,
+                               k->values, table);
+    // A virtual column may have other values with another version of SQLite.
+    s->definition = arena_printf(a, "%s -- %s%s%s%s", s->create, k->values, texts,
+                                 is_computed ? " with SQLite " : "",
+                                 is_computed ? db_library_version() : "");
 }
 
 int search_layout_build(struct db *scratch, const struct plan_table *declared, struct jobtable *t,
@@ -80,7 +122,13 @@ int search_layout_build(struct db *scratch, const struct plan_table *declared, s
                                t->columns[column].name);
         s->columns[s->n_columns++] = column;
     }
-    write_statements(s, a);
+    struct key_lists k = {a, 0, "", "", "", "", ""};
+    int rc = db_each(scratch, key_columns_sql, DB_ARGS(db_str(t->name)), add_key_column, &k, e);
+
+    if (rc != 0)
+        return rc;
+    ASSERT(k.n == s->stored->n_pk && k.n > 0);
+    write_statements(s, &k, a);
     t->search = s;
     return err_wrap(e, db_exec(scratch, s->create, e), "search");
 }

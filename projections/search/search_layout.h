@@ -36,7 +36,13 @@ struct search_layout {
     int *columns;                  // for c0, c1, ..., the index in the columns of T and of `stored`
     int n_columns;
     const char *join; // the condition that the row `t` of T belongs to the row `k` of the keys
+    // Selects the keys with ids from ?1 to ?2 whose entries differ from T, in the order of the ids.
+    const char *stale;
+    const char *add_keys;   // the statement that gives an id to each key of T that has none
+    const char *definition; // a text that changes whenever the index must be built again
 };
+
+enum { STALE_ID, STALE_HAS_ROW, STALE_HAS_ENTRY, STALE_TEXTS }; // the columns of `stale`
 
 // Checks the `search` of a table or a compiled view, creates its index in `scratch`, and sets
 // t->search. The caller adds the place and the table's name to an error.

@@ -4,6 +4,7 @@
 #include "projections/upgrade/sqlite_repair.h"
 
 #include "projections/dlq/pooled_format.h"
+#include "projections/search/search_index.h"
 #include "projections/deploy/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_stage.h"
@@ -92,7 +93,7 @@ int sqlite_repair_indexes(struct jobfile *jf, struct err *e)
         return 0;
 
     int rc = jf_meta_int(jf, "format", 0, &format, e);
-    if (rc == 0 && (format <= JF_FORMAT || format == JF_FORMAT_POOLED))
+    if (rc == 0 && (format <= JF_FORMAT || format == JF_FORMAT_POOLED || format == JF_FORMAT_SEARCH))
         rc = is_unstamped(jf->db, e);
     if (rc <= 0 || fail_switch("no_sqlite_repair"))
         return rc < 0 ? rc : 0;

@@ -19,6 +19,7 @@ enum verify_datadir_subject {
     VERIFY_DATADIR_COPY,       // this process's copy of a replicated job
     VERIFY_DATADIR_UNCOMPARED, // such a copy, for which there are no checksums
     VERIFY_DATADIR_VIEW,       // a materialized view that differs from its select
+    VERIFY_DATADIR_SEARCH,     // a search index that differs from its table
     VERIFY_DATADIR_OUTDATED,   // results of another SQLite, which the next start recomputes
     VERIFY_DATADIR_MIRROR,     // a mirror in PostgreSQL that differs from its table
     VERIFY_DATADIR_UNCOMPARED_MIRROR,

@@ -13,7 +13,7 @@
 #include "runtime/base/formats.def"
 #undef VERSIONED
 
-_Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED as 7, and stop writing it");
+_Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED and _SEARCH as 7");
 _Static_assert(VERSION_OF_SPOOL == 3, "change_spool.c sets user_version in its SQL");
 _Static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "change FORMAT_LINE in settings_submission.c");
 _Static_assert(VERSION_OF_FILE_RECORD == 1, "job_path.c stores these lines without a version");

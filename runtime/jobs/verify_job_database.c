@@ -4,6 +4,7 @@
 // differ without any damage, and are then reported as outdated.
 #include "runtime/jobs/verify_job_database.h"
 
+#include "projections/search/search_check.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_oracle.h"
 #include "runtime/db/db_inspect.h"
@@ -69,5 +70,7 @@ int verify_job_database(struct db *db, struct job_verdict *out, struct err *e)
         rc = check_views(db, was.edition, out, e);
     if (rc == LEAT_ECORRUPT && was.needs_repair && db_inspect_structure(db, &(struct err){0}) == 0)
         out->subject = VERIFY_DATADIR_OUTDATED;
+    if (rc == 0 && is_initialized && (rc = search_check_file(db, e)) == LEAT_ECORRUPT)
+        out->subject = VERIFY_DATADIR_SEARCH;
     return rc;
 }

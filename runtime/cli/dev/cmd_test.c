@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "operators/operators.h"
+#include "projections/search/search_check.h"
 #include "projections/views/view_oracle.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/output.h"
@@ -197,6 +198,14 @@ static bool project_is_strict(void)
     return strict;
 }
 
+// Compares what each commit has maintained incrementally with what is computed afresh.
+static int verify_commit(struct store *s, struct err *e)
+{
+    int rc = view_oracle_check(s, e);
+
+    return rc == 0 ? search_check(s, e) : rc;
+}
+
 static int test_run(struct args *a)
 {
     const char *params[JOB_PARAMS_MAX + 1];
@@ -214,7 +223,7 @@ static int test_run(struct args *a)
     struct err e = {0};
     int rc;
 
-    o.stores.verify = view_oracle_check;
+    o.stores.verify = verify_commit;
     o.stores.ask_to_rest = rehearsed_switch_ask_to_rest;
     o.stores.hand_over = rehearsed_switch;
     o.stores.decide = rehearsed_switch_decide;

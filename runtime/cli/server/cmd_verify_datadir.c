@@ -85,6 +85,9 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
                                  "Give the job a new version with rebuild = { carry = true }, "
                                  "which keeps its tables and recomputes its views. If the server "
                                  "numbers its versions, run leat deploy --recompute."},
+        [VERIFY_DATADIR_SEARCH] = {"wrong search index",
+                                   "Deploy the job without that `search` and the queries that use "
+                                   "it, and then with them, which builds the index again."},
         [VERIFY_DATADIR_OUTDATED] = {"outdated",
                                      "Another version of SQLite may have computed it. Start "
                                      "the job, which repairs that, and run leat verify again. A "

@@ -3,10 +3,12 @@
 // The stage `database`: a VACUUM of the job's database and of its spool. Each runs on its writer's
 // own connection, since a job stops when another connection writes or the file is replaced.
 // `secure_delete` would instead cost every job writes, and would miss what was deleted before.
+// Search indexes keep deleted words in live pages, so they are built again first.
 #include <poll.h>
 #include <unistd.h>
 
 #include "projections/jobfile.h"
+#include "projections/search/search_index.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/connect/postgres/change_spool.h"
@@ -173,9 +175,11 @@ static bool on_write(void *purge)
 static int vacuum(struct job *job, void *purge, struct err *e)
 {
     struct hosted_job *j = ((struct purge *)purge)->job;
-    int rc = db_rewrite(jobfile_db(j->instance->store), on_write, purge, e);
+    int rc = search_index_rewrite(j->instance->store, e);
 
     (void)job;
+    if (rc == 0)
+        rc = db_rewrite(jobfile_db(j->instance->store), on_write, purge, e);
     return rc != 0 ? err_wrap(e, rc, "cannot rewrite %s", j->db) : 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "projections/inspect/space_usage.h"
 #include "projections/jobfile_internal.h"
+#include "projections/search/search_layout.h"
 #include "projections/views/view_stage.h"
 #include "runtime/plan/editions/recompute_advice.h"
 
@@ -463,7 +464,9 @@ int sweep_search(struct sweep *s, struct err *e)
     int rc = db_begin(s->reader, e);
 
     if (rc == 0)
-        rc = db_prepare(s->reader, "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY 1",
+        rc = db_prepare(s->reader, // a search index has only copies of the rows of its table
+                        "SELECT name FROM sqlite_schema WHERE type = 'table'"
+                        " AND name NOT GLOB '" SEARCH_PREFIX "*' ORDER BY 1",
                         &tables, e);
     while (rc == 0 && (rc = db_next(tables, e)) == 1)
         rc = search_table(s, text_at(tables, 0), &total, -1, e);

@@ -711,6 +711,8 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
+    for (int i = 0; i < p->n_tables; i++)
+        require_level(&level, p->tables[i].n_search > 0, LEVEL_OF(SEARCH_INDEX));
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_entity *entity = plan_node_entity(n);
 
