@@ -327,7 +327,8 @@ static const struct setting query_settings[] = {
     {SETTING("name", TEXT, struct plan_query, name), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "The name for `leat query` and in the route `/q/JOB/NAME`."},
     {SETTING("sql", TEXT, struct plan_query, sql), .flags = SETTING_REQUIRED,
-     .about = "The `select` statement, in which `:name` is a parameter."},
+     .about = "The `select` statement, in which `:name` is a parameter. `search('TABLE', TEXT)` "
+              "gives the rows that have all words of the text, with a `rank` and an `excerpt`."},
     {SETTING_ARRAY("params", LIST, struct plan_query, params, n_params), .flags = SETTING_BY_LUA,
      .rows = query_param_settings, .element_size = sizeof(struct plan_param),
      .type = "table<string, string>",

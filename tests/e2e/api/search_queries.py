@@ -251,7 +251,7 @@ class Statements(Case):
 
     def test_names_that_the_job_uses_itself(self):
         job = """
-            input:map { slug = "slug", rank = "7", excerpt = "body" }
+            input:map(function(r) return { slug = r.slug, rank = 7, excerpt = r.body } end)
               :into(table "search" "slug text primary key, rank integer, excerpt text"
                     { search = { "excerpt" } })"""
         self.serve(job, ROWS)
@@ -350,8 +350,8 @@ class Refusals(Case):
         for options in "", "{ materialized = true }":
             refused = run("check", f'{TABLES} view "v" {sql} {options}', code=1)
             self.assertIn("view v: search() cannot be used in a view", refused.out + refused.err)
-        job = f"""from "ask" :process(function(r, ctx) ctx.db:sql({sql}) end)
-            test("asks", function(t) t:send("ask", {{}}) t:parked({{}}) end)"""
+        job = f"""from "ask" :process {{ on = function(r, ctx) ctx.db:sql({sql}) end }}
+            test("asks", function(t) t:send("ask", {{}}, {{ key = "k" }}) t:parked({{}}) end)"""
         refused = run("test", TABLES + job, code=1)
         self.assertIn("search() cannot be used in ctx.db:sql", refused.out + refused.err)
 
