@@ -17,7 +17,8 @@ static const struct system_column meta[] = {
 };
 
 static const struct system_column parts[] = {
-    {"kind", "TEXT", "", "What kind of part this is, such as `table`, or `search` for a full-text index."},
+    {"kind", "TEXT", "",
+     "What kind of part this is, such as `table`, or `search` for a full-text index."},
     {"name", "TEXT", "", "The name of the table."},
     {"content", "TEXT", "", "The table's `CREATE TABLE` statement."},
 };

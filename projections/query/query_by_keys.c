@@ -14,8 +14,9 @@ bool selection_parse(struct bytes sql, const struct jobtable *table, struct aren
     struct sql_outline o = sql_outline(sql, a);
     const struct sql_table_use *from = o.tables.uses;
 
-    if (o.combines_rows || o.tables.is_all || o.tables.n != 1 || from->has_schema || from->is_search ||
-        strcasecmp(from->name, table->name) != 0 || !bytes_eq(from->text, o.clauses[CLAUSE_FROM]))
+    if (o.combines_rows || o.tables.is_all || o.tables.n != 1 || from->has_schema ||
+        from->is_search || strcasecmp(from->name, table->name) != 0 ||
+        !bytes_eq(from->text, o.clauses[CLAUSE_FROM]))
         return false;
     *out = (struct selection){.table = table,
                               .results = o.clauses[CLAUSE_SELECT],

@@ -34,8 +34,8 @@ int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, str
     struct arena a = {0};
 
     db_set_policy(r->db, &policy);
-    rc =
-        search_prepare(r->db, r->ddl, stored_views_supply(r->ddl, sql_fence(sql, false, &a), &a), out, e);
+    rc = search_prepare(r->db, r->ddl, stored_views_supply(r->ddl, sql_fence(sql, false, &a), &a),
+                        out, e);
     arena_deinit(&a);
     // On a hardened connection a policy always stands: ours is lifted for our own statements only.
     if (r->borrowed)

@@ -42,9 +42,9 @@ static int hash_index(struct db *db, const char *fts, struct arena *a, uint64_t 
                                   " WHERE id = 1 AND EXISTS (SELECT 1 FROM %s_docsize)",
                                   fts, fts, fts),
                      NULL, hash_row, hash, e);
-    int dropped =
-        db_exec(db, "DROP TABLE IF EXISTS temp._leat_terms; DROP TABLE IF EXISTS temp._leat_positions",
-                rc == 0 ? e : NULL);
+    int dropped = db_exec(
+        db, "DROP TABLE IF EXISTS temp._leat_terms; DROP TABLE IF EXISTS temp._leat_positions",
+        rc == 0 ? e : NULL);
     return rc != 0 ? rc : dropped;
 }
 
@@ -58,10 +58,12 @@ static int copy_texts(struct db *from, struct db *to, const struct search_layout
         columns = arena_printf(a, "%s, c%d", columns, i);
         values = arena_printf(a, "%s, ?", values);
     }
-    int rc = db_prepare(to, arena_printf(a, "INSERT INTO %s (%s) VALUES (%s)", s->fts, columns, values),
-                        &insert, e);
+    int rc =
+        db_prepare(to, arena_printf(a, "INSERT INTO %s (%s) VALUES (%s)", s->fts, columns, values),
+                   &insert, e);
     if (rc == 0)
-        rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row, e);
+        rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row,
+                        e);
     while (rc == 0 && (rc = db_next(row, e)) == 1) {
         db_bind_args(insert, DB_ARGS(db_int(db_column_int(row, 0))));
         for (int i = 1; i <= s->n_columns; i++)

@@ -161,7 +161,9 @@ static int read_id(struct db_stmt *s, int64_t *id, struct err *e)
 
     *id = rc == 1 ? db_column_int(s, 0) : 0;
     db_reset(s);
-    return rc == 0 ? err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged") : rc < 0 ? rc : 0;
+    return rc == 0  ? err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged")
+           : rc < 0 ? rc
+                    : 0;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -310,7 +312,8 @@ static int prepare_statements(struct jobfile *jf, struct search_index *x, struct
         [KEY_FIND] = arena_printf(a, "SELECT id FROM %s WHERE %s", s->keys, is_key),
         [KEY_DROP] = arena_printf(a, "DELETE FROM %s WHERE id = ?", s->keys),
         [STALE] = s->stale,
-        [TEXT_ADD] = arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, texts),
+        [TEXT_ADD] =
+            arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, texts),
         [TEXT_DROP] = arena_printf(a, "DELETE FROM %s WHERE rowid = ?", s->fts)};
 
     for (int i = 0; i < N_SQL && rc == 0; i++)
@@ -324,8 +327,8 @@ static int open_index(struct jobfile *jf, int table, struct err *e)
     size_t n = (size_t)t->search->stored->n_pk;
 
     if (jf->search == NULL)
-        jf->search = heap_zalloc(sizeof *jf->search +
-                                 (size_t)jf->ddl.n_tables * sizeof *jf->search->tables);
+        jf->search =
+            heap_zalloc(sizeof *jf->search + (size_t)jf->ddl.n_tables * sizeof *jf->search->tables);
     struct search_index *x = &jf->search->tables[table];
 
     *x = (struct search_index){.table = t->name,
@@ -373,7 +376,8 @@ int search_index_rewrite(struct store *store, struct err *e)
     int rc = db_begin(jf->db, e);
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct search_layout *s = jf->ddl.tables[i].search;
-        char *sql = s ? heap_printf("INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts) : NULL;
+        char *sql =
+            s ? heap_printf("INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts) : NULL;
 
         rc = sql != NULL ? db_exec(jf->db, sql, e) : 0;
         heap_free(sql);

@@ -21,8 +21,10 @@ static int find_column(const struct jobtable *t, const char *name, struct arena 
             continue;
         if (is_text)
             return i;
-        return err_set(e, LEAT_ELOAD, "search: column %s has the type %s, but only text can be "
-                       "searched. %s", c->name, c->type_text,
+        return err_set(e, LEAT_ELOAD,
+                       "search: column %s has the type %s, but only text can be "
+                       "searched. %s",
+                       c->name, c->type_text,
                        t->view != NULL ? "Select it with cast(... as text)"
                                        : "Add a text column, which may be generated from it");
     }
@@ -94,9 +96,9 @@ static void write_statements(struct search_layout *s, const struct key_lists *k,
     s->add_keys = arena_printf(a, "INSERT OR IGNORE INTO %s SELECT NULL, %s FROM %s", s->keys,
                                k->values, table);
     // A virtual column may have other values with another version of SQLite.
-    s->definition = arena_printf(a, "%s -- %s%s%s%s", s->create, k->values, texts,
-                                 is_computed ? " with SQLite " : "",
-                                 is_computed ? db_library_version() : "");
+    s->definition =
+        arena_printf(a, "%s -- %s%s%s%s", s->create, k->values, texts,
+                     is_computed ? " with SQLite " : "", is_computed ? db_library_version() : "");
 }
 
 int search_layout_build(struct db *scratch, const struct plan_table *declared, struct jobtable *t,

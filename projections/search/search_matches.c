@@ -244,7 +244,7 @@ int search_functions_install(struct db *db, struct err *e)
                                           .xColumn = matches_column,
                                           .xRowid = matches_rowid};
     struct search_tokenizer *tokenizer;
-    // Replacing the function expires all statements, so none keeps the tokenizer of an earlier call.
+    // Replacing the function expires all statements, so none keeps an earlier tokenizer.
     int rc = search_excerpt_install(db, &tokenizer, e);
 
     if (rc < 0)

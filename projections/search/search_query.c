@@ -54,10 +54,11 @@ static int check_search_call(const struct ddl *d, const struct sql_table_use *ca
                        "search() takes a table's name in single quotes and a text, as in "
                        "search('articles', :q)");
     if (t == NULL && ddl_view(d, call->name) != NULL)
-        return err_set(e, LEAT_EINVAL,
-                       "view %s has no search index, because it is not materialized: search a "
-                       "table that it reads, or add { materialized = true, search = { \"COLUMN\" } }",
-                       call->name);
+        return err_set(
+            e, LEAT_EINVAL,
+            "view %s has no search index, because it is not materialized: search a "
+            "table that it reads, or add { materialized = true, search = { \"COLUMN\" } }",
+            call->name);
     if (t == NULL)
         return err_set(e, LEAT_EINVAL, "no such table: %s", call->name);
     if (t->search == NULL)

@@ -31,26 +31,6 @@ bool sql_starts_select(const struct typer *t)
     return begins_select(typer_peek(t, 0));
 }
 
-static bool is_edited(const struct typer *t, const struct sql_item *x)
-{
-    for (size_t i = x->from; i < x->to; i++)
-        if (t->tokens[i].before != NULL || t->tokens[i].after != NULL ||
-            t->tokens[i].replacement != NULL)
-            return true;
-    return false;
-}
-
-void sql_keep_names(struct typer *t, struct sql_results *r)
-{
-    for (int i = 0; i < r->n && r->n_parts > 0; i++) {
-        struct sql_item *x = &r->parts[0][i];
-        struct sql_token next = x->to < t->n ? t->tokens[x->to].t : (struct sql_token){0};
-        if (!is_edited(t, x) || sql_is(next, "as") || sql_is_alias(next))
-            continue;
-        typer_wrap(t, x, "", arena_printf(t->arena, " as %s", db_quoted(x->name, t->arena)));
-    }
-}
-
 // Copies a subquery's result columns so that the outer query can use them like a table's columns.
 static struct sql_item *as_fields(struct typer *t, const struct sql_results *r)
 {
@@ -167,7 +147,8 @@ static void read_function(struct typer *t, struct sql_relation *out)
     tree_from(t, out, FROM_FUNCTION, mark);
 }
 
-// Parses the arguments of search(). Its rows are those of a view, whose condition has the text.
+// Parses the arguments of search(). Its rows are those of a view whose condition is search(TEXT).
+// SQLite has no such function, so a printed tree fails to prepare, and gives no wrong rows.
 static void read_search(struct typer *t, struct sql_relation *out)
 {
     size_t at = t->at;
@@ -185,7 +166,8 @@ static void read_search(struct typer *t, struct sql_relation *out)
         return;
     }
     t->keeps_views = true;
-    read_view(t, &(struct jobview){.name = "search", .sql = search_model(table, t->arena)}, at, out);
+    read_view(t, &(struct jobview){.name = "search", .sql = search_model(table, t->arena)}, at,
+              out);
     t->keeps_views = keeps_views;
     if (out->from != NULL)
         out->from->select->parts[0]->where = sql_expr_new(t->arena, EXPR_CALL, "search", &node, 1);

@@ -214,3 +214,23 @@ void typer_operate(struct typer *t, struct sql_item *x, const char *suffix)
 
     typer_wrap(t, x, one ? "(" : "((", arena_printf(t->arena, one ? "%s)" : ")%s)", suffix));
 }
+
+static bool is_edited(const struct typer *t, const struct sql_item *x)
+{
+    for (size_t i = x->from; i < x->to; i++)
+        if (t->tokens[i].before != NULL || t->tokens[i].after != NULL ||
+            t->tokens[i].replacement != NULL)
+            return true;
+    return false;
+}
+
+void sql_keep_names(struct typer *t, struct sql_results *r)
+{
+    for (int i = 0; i < r->n && r->n_parts > 0; i++) {
+        struct sql_item *x = &r->parts[0][i];
+        struct sql_token next = x->to < t->n ? t->tokens[x->to].t : (struct sql_token){0};
+        if (!is_edited(t, x) || sql_is(next, "as") || sql_is_alias(next))
+            continue;
+        typer_wrap(t, x, "", arena_printf(t->arena, " as %s", db_quoted(x->name, t->arena)));
+    }
+}

@@ -93,7 +93,8 @@ int sqlite_repair_indexes(struct jobfile *jf, struct err *e)
         return 0;
 
     int rc = jf_meta_int(jf, "format", 0, &format, e);
-    if (rc == 0 && (format <= JF_FORMAT || format == JF_FORMAT_POOLED || format == JF_FORMAT_SEARCH))
+    if (rc == 0 &&
+        (format <= JF_FORMAT || format == JF_FORMAT_POOLED || format == JF_FORMAT_SEARCH))
         rc = is_unstamped(jf->db, e);
     if (rc <= 0 || fail_switch("no_sqlite_repair"))
         return rc < 0 ? rc : 0;

@@ -11,6 +11,7 @@
 struct level {
     enum sql_clause clause;
     bool has_select;
+    int n_commas;
     size_t first_use, first_cte; // the first of each that belong to the level
     bool is_search;              // the arguments of search(), whose use precedes `first_use`
 };
@@ -118,7 +119,7 @@ static void end_search(struct outliner *o)
 {
     struct sql_table_use *use = (struct sql_table_use *)(void *)o->uses.p + o->level.first_use - 1;
 
-    if (use->search_text.p != NULL)
+    if (use->search_text.p != NULL && o->level.n_commas == 1)
         use->search_text.n = (size_t)(o->token.text.p - use->search_text.p);
     read_alias(o, use);
     use->text = text_since(o, use->text.p);
@@ -154,8 +155,8 @@ static void end_level(struct outliner *o)
 
     for (; o->n_ctes > o->level.first_cte; o->n_ctes--)
         for (size_t i = o->level.first_use; i < count_uses(&o->uses); i++)
-            uses[i].is_shadowed |=
-                !uses[i].has_schema && !uses[i].is_search && strcasecmp(uses[i].name, o->ctes[o->n_ctes - 1]) == 0;
+            uses[i].is_shadowed |= !uses[i].has_schema && !uses[i].is_search &&
+                                   strcasecmp(uses[i].name, o->ctes[o->n_ctes - 1]) == 0;
 }
 
 // --- clauses ---
@@ -243,6 +244,7 @@ static void continue_clause(struct outliner *o)
     bool is_comma = sql_is_punct(t, ',');
 
     o->expected = NO_TABLE;
+    o->level.n_commas += is_comma;
     if (sql_is_punct(t, '(')) {
         begin_level(o);
         if (expected == FROM_ITEM) { // a join in parentheses, unless a select follows

@@ -270,6 +270,21 @@ class Statements(Case):
         self.assertEqual(json.loads(s.leat("query", "j", sql, "--json").out), paged)
         self.assertIn('"excerpt"', s.get("/openapi.json").body)
 
+    def test_groups_are_paged(self):
+        query = """query "q" { page = "author",
+            sql = "select author, count(*) as n from search('articles', 'tea') group by 1" }"""
+        self.serve(query, ROWS)
+        rows = paged_rows(self.get, "/q/j/q?limit=1")
+        self.assertEqual(rows, [{"author": "ann", "n": 2}, {"author": "bob", "n": 1}])
+
+    def test_any_key_is_looked_up(self):
+        job = """input:into(table "t" [[ slug text collate nocase, price decimal(30,2), at time,
+                   title text, primary key (slug, price, at) ]] { search = { "title" } })"""
+        self.serve(job, ROWS)
+        sql = "select slug, price, at from search('t', 'coffee')"
+        self.assertEqual(self.values(sql), [("b", "9.50", AT)])
+        self.assertIn("SEARCH t USING PRIMARY KEY", self.sql(f"explain query plan {sql}").body)
+
     def test_live_queries_notice_changes(self):
         queries = {
             "own": "select slug, rank from search('articles', :q) where author = 'ann' order by 1",
@@ -331,9 +346,10 @@ class Refusals(Case):
         s = self.serve(VIEWS + FIND + 'input:into(table "plain" "slug text primary key")', ROWS)
         for call, message in {
             "search('plain', 'x')": "table plain has no search index: declare it with",
-            "search('cheap', 'x')": "view cheap has no search index, because it is not materialized",
+            "search('cheap', 'x')": "view cheap has no search index, because it is not",
             "search('article', 'x')": "no such table: article; did you mean",
             "search(articles, 'x')": "search() takes a table's name in single quotes",
+            "search('articles', 'x', 'y')": "search() takes a table's name in single quotes",
             "search('articles')": "search() takes a table's name in single quotes",
             "search('articles', 'x'": "search() takes a table's name in single quotes",
             ", ".join(["search('articles', 'x')"] * 65): "may call search() 64 times",
