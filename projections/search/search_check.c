@@ -118,27 +118,26 @@ static int check_index(struct db *db, const struct jobtable *t, struct arena *a,
     return err_wrap(e, rc, "the search index of %s", t->name);
 }
 
-static int check_indexes(struct db *db, const struct ddl *d, struct err *e)
+int search_check(struct store *store, struct err *e)
 {
+    struct jobfile *jf = jobfile_of(store);
     struct arena a = {0};
     int rc = 0;
 
-    for (const struct jobtable *t = d->tables; t < d->tables + d->n_tables && rc == 0; t++) {
-        if (t->search != NULL)
-            rc = db_query_exists(db,
-                                 "SELECT 1 FROM _leat_parts WHERE kind = 'search' AND name = ?1"
-                                 " AND content = ?2",
-                                 DB_ARGS(db_str(t->name), db_str(t->search->definition)), e);
-        if (rc == 1)
-            rc = check_index(db, t, &a, e);
-    }
+    for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
+        if (jf->ddl.tables[i].search != NULL)
+            rc = check_index(jf->db, &jf->ddl.tables[i], &a, e);
     arena_deinit(&a);
     return rc;
 }
 
-int search_check(struct store *store, struct err *e)
+static int check_if_current(struct db *db, const struct jobtable *t, struct arena *a, struct err *e)
 {
-    return check_indexes(jobfile_of(store)->db, &jobfile_of(store)->ddl, e);
+    int rc = db_query_exists(
+        db, "SELECT 1 FROM _leat_parts WHERE kind = 'search' AND name = ?1 AND content = ?2",
+        DB_ARGS(db_str(t->name), db_str(t->search->definition)), e);
+
+    return rc == 1 ? check_index(db, t, a, e) : rc;
 }
 
 int search_check_file(struct db *db, struct err *e)
@@ -156,8 +155,9 @@ int search_check_file(struct db *db, struct err *e)
         rc = ddl_build_stored(db, p, &a, &d, e);
     if (rc == 0 && p != NULL)
         rc = sql_functions_install(db, e);
-    if (rc == 0 && p != NULL)
-        rc = check_indexes(db, &d, e);
+    for (int i = 0; i < d.n_tables && rc == 0; i++)
+        if (d.tables[i].search != NULL)
+            rc = check_if_current(db, &d.tables[i], &a, e);
     arena_deinit(&a);
     plan_free(p);
     buf_deinit(&json);

@@ -199,16 +199,22 @@ static int update_noted(struct db *db, struct search_index *x, struct err *e)
     return rc == 0 ? update_entries(x, first_new, INT64_MAX, e) : rc;
 }
 
+// Has FTS5 write its new terms now, and not within the time limit of a job's next statement. It
+// also closes its blob handle, which as a running statement would prevent changes of the schema.
+static int sync_fts(struct db *db, struct err *e)
+{
+    int rc = db_savepoint(db, e);
+
+    return rc == 0 ? db_release(db, e) : rc;
+}
+
 static int update_index(struct db *db, struct search_index *x, struct err *e)
 {
     int rc = x->is_unknown ? db_exec(db, x->layout->add_keys, e) : update_noted(db, x, e);
 
     if (rc == 0 && x->is_unknown)
         rc = update_entries(x, 0, INT64_MAX, e);
-    // FTS5 writes its terms now, and not within the time limit of a job's next statement.
-    if (rc == 0)
-        rc = db_savepoint(db, e);
-    return rc == 0 ? db_release(db, e) : rc;
+    return rc == 0 ? sync_fts(db, e) : rc;
 }
 
 int search_index_flush(struct jobfile *jf, struct err *e)
@@ -283,10 +289,11 @@ static int create_if_missing(struct jobfile *jf, struct search_index *x, struct 
     x->is_unknown = rc == 0 && db_changes(jf->db) > 0;
     if (!x->is_unknown)
         return rc;
-    return db_exec(jf->db,
+    rc = db_exec(jf->db,
                    arena_printf(&jf->arena, "%s INSERT INTO %s (%s, rank) VALUES ('hashsize', %d)",
                                 s->create, s->fts, s->fts, TERMS_BYTES),
                    e);
+    return rc == 0 ? sync_fts(jf->db, e) : rc;
 }
 
 static int prepare_statements(struct jobfile *jf, struct search_index *x, struct err *e)

@@ -16,7 +16,7 @@ set(shell ENV STATE_LOG_SHELL=$<TARGET_FILE:state_log_shell>)
 leat_outside_tests(external ${need_test_build} WITH ${shell} TIER optimised sanitizers)
 leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka} ${shell})
 leat_outside_test(external_automatic_versions automatic_versions.py TIER optimised)
-leat_outside_tests(external lease.py rollouts.py shard_switch.py)
+leat_outside_tests(external lease.py rollouts.py search_index.py shard_switch.py)
 leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka
                    NEEDS kafka)
 

@@ -18,6 +18,7 @@ from tests.golden.data import (
     laws,
     pipelines,
     schemas,
+    search,
     shards,
     sinks,
     stamps,
@@ -117,6 +118,13 @@ class Golden(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 stamps.check_and_go_on(path)
+
+    def test_search_indexes_are_read_and_kept(self) -> None:
+        kept = sorted(folders.HERE.glob("search-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                search.check_and_go_on(path)
 
     def test_shards_and_their_backup(self) -> None:
         kept = sorted(folders.HERE.glob("shards-*.tar.gz"))

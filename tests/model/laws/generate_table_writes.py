@@ -38,6 +38,13 @@ def shuffled_columns(job, name, types, key):
     return ", ".join(f"{n} {t}{' primary key' * (n == key)}" for n, t in shuffled)
 
 
+def _search(job, word, name, texts):
+    """Sometimes returns the option for a full-text index, which `leat test` checks itself."""
+    r = random.Random(f"{job.recipe.seed} search of {name}")
+    is_searched = texts and job.language.has(f"{word}.search") and r.random() < 0.3
+    return {"search": texts} if is_searched else {}
+
+
 def declare(job, s, r, key, names, settings, unobserved=None):
     """Declares a table. `unobserved` has the SQL types of columns that no oracle reads."""
     fields = {name: s.fields[name] for name in [key, *names]}
@@ -50,6 +57,7 @@ def declare(job, s, r, key, names, settings, unobserved=None):
     fields |= {} if job.codec else {SPARE: "real?"}
     columns = shuffled_columns(job, var, types | (unobserved or {}), key)
     settings |= r.choice(({}, {}, {"without_rowid": True}, {"index": [names[0]]}))
+    settings |= _search(job, "table", var, [n for n, kind in types.items() if kind == "text"])
     job.use("table")
     settings = job.settings("table", settings)
     options = f" {to_lua(settings)}" if settings else ""
@@ -105,6 +113,7 @@ def _materialize(job, table, rows, r):
     # Only a view that is published must declare its key.
     derives = job.codec and random.Random(f"{job.recipe.seed} key of {name}").random() < 0.5
     options = {"materialized": True, "key": None if derives else key, "full_scan": full_scan}
+    options |= _search(job, "view", name, [key] * (table.fields[key] == "key"))
     options = job.settings("view", options | {"index": r.choice((None, ["high"]))})
     job.lines.append(f'local {name} = view "{name}" [=[ {sql} ]=] {to_lua(options)}')
     if rows is not None:

@@ -18,6 +18,7 @@ import parked_runs
 import property_test_oracles
 import receiver_runs
 import run_check_random_jobs
+import search_runs
 import shrink_failing_job
 import table_runs
 from list_job_language_features import Language
@@ -115,9 +116,10 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
-    p.add_argument("--only", choices=["edits", "parked", "receivers", "tables"],
+    p.add_argument("--only", choices=["edits", "parked", "receivers", "search", "tables"],
                    help="edit the jobs while they run (law 6), only do so over parked records, "
-                        "compare receivers (law 4), or compare buffered writes with plain ones")
+                        "compare receivers (law 4), compare search indexes with fresh ones, "
+                        "or compare buffered writes with plain ones")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -185,6 +187,8 @@ def main():
     seeds = range(args.seed, args.seed + args.jobs)
     if args.only == "receivers":
         return receiver_runs.main(args, seeds)
+    if args.only == "search":
+        return search_runs.main(args, seeds)
     if args.only == "parked":
         return int(not parked_runs.main(args, seeds))
     if args.only == "tables":

@@ -18,6 +18,7 @@ import receiver_runs
 import rejected_runs
 import respelled_runs
 import run_check_random_jobs
+import search_runs
 import shrink_failing_job
 import table_runs
 from list_job_language_features import NOT_GENERATED, Language
@@ -331,6 +332,15 @@ class Tables(unittest.TestCase):
             faulty = engine.with_switch(switch)
             found = (table_runs.check(faulty, range(i, i + 10))[1] for i in range(1, 100, 10))
             self.assertTrue(any(found), switch)
+
+
+class Search(unittest.TestCase):
+    def test_an_index_that_misses_deletions_is_found(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no deliberate bugs")
+        failures = search_runs.check(engine.with_switch("search_misses_deletes"), range(1, 4))
+        self.assertIn("its rows differ from those of the table", " ".join(failures.values()))
 
 
 class Rejected(unittest.TestCase):
