@@ -90,7 +90,8 @@ class Bench:
         with self.script.open("w") as f:
             for start in range(0, len(documents), COPY_ROWS):
                 f.write("copy docs (id, title, body) from stdin;\n")
-                f.writelines("{}\t{}\t{}\n".format(*d) for d in documents[start : start + COPY_ROWS])
+                for i, title, body in documents[start : start + COPY_ROWS]:
+                    f.write(f"{i}\t{title}\t{body}\n")
                 f.write("\\.\n")
         self.records = "".join(
             json.dumps({"id": i, "title": title, "body": body}) + "\n"
@@ -182,7 +183,11 @@ def main() -> int:
         p.error(f"--documents must be at least {MATCHES}")
     table = Table(args.dir, f"Search in {args.documents:,} documents, {args.pairs} rounds")
     with Postgres(
-        shared_buffers="512MB", wal_level="replica", max_wal_size="2GB", autovacuum="off", fsync="on"
+        shared_buffers="512MB",
+        wal_level="replica",
+        max_wal_size="2GB",
+        autovacuum="off",
+        fsync="on",
     ) as pg:
         bench = Bench(args, table, pg)
         runs = bench.pairs(bench.index_in_leat, bench.index_in_postgres)

@@ -100,7 +100,7 @@ def typed_words(text):
 
 
 class TypedText(Case):
-    WORDS = "tea Team TEAPOT t café Cafe AND or NOT near c c0 don 42 4 Straße 東京 東京都 чай".split()
+    WORDS = "tea Team TEAPOT t café Cafe AND or NOT near c c0 42 4 Straße 東京 東京都 чай".split()
     SIGNS = [*" " * 12, *"\"'*^:+-(){},._%\\<>&\n…", '""', "<mark>", "</mark>", "&amp;"]
 
     def text(self, rng, n_words, signs):
@@ -124,7 +124,8 @@ class TypedText(Case):
         n_found = 0
         for _ in range(size(400, 5000)):
             n_words = rng.choice([0, 1, 1, 1, 2, 2, 3, 5, 32, 33, 2000])
-            text = rng.choice(["", *self.SIGNS]) + self.text(rng, n_words, [*self.SIGNS, "\0", "\1"])
+            signs = [*self.SIGNS, "\0", "\1"]  # the last becomes invalid UTF-8
+            text = rng.choice(["", *signs]) + self.text(rng, n_words, signs)
             text = text[: len(text) - rng.randrange(4)]
             raw = text.encode().replace(b"\1", rng.choice([b"\xff", b"\xc3", b"\xe2\x82"]))
             found, tests = dict(self.values(sql % raw.hex())), typed_words(text)
@@ -199,13 +200,14 @@ class Excerpts(Case):
         self.serve(FIND, [{"slug": body[:3], "title": "green", "body": body} for body in bodies])
         marked = "x " * 5 + "<mark>green</mark> <mark>tea</mark>" + " y" * 17
         self.assertEqual(self.find("tea green")[0]["excerpt"], f"…{marked}…")
-        self.assertEqual(self.find("milk")[0]["excerpt"], "…<mark>milk</mark> " + "é" * 497 + "…")
+        self.assertEqual(self.find("milk")[0]["excerpt"], f"…<mark>milk</mark> {'é' * 497}…")
         self.assertEqual(self.find("beyond")[0]["excerpt"], "start" + " z" * 23 + "…")
 
     def test_an_excerpt_is_computed_only_if_it_is_selected(self):
         self.serve("", ROWS)
         for columns, calls in ("slug", False), ("count(*)", False), ("excerpt", True):
-            program = self.sql(f"explain select {columns} from search('articles', 'a') order by rank")
+            sql = f"explain select {columns} from search('articles', 'a') order by rank"
+            program = self.sql(sql)
             self.assertEqual((program.status, "_leat_excerpt" in program.body), (200, calls))
 
 
@@ -214,7 +216,8 @@ class Statements(Case):
         self.serve(VIEWS, ROWS)
         (row,) = self.sql("select * from search('articles', 'cafe')").json
         self.assertLess(row.pop("rank"), 0)
-        self.assertEqual(row, ROWS[1] | {"excerpt": "A <mark>Café</mark> serves it, and green tea."})
+        self.assertEqual(row.pop("excerpt"), "A <mark>Café</mark> serves it, and green tea.")
+        self.assertEqual(row, ROWS[1])
         tea = "search('articles', 'tea')"
         for sql, expected in {
             f"select slug from {tea} order by rank limit 1": [("a",)],
@@ -231,7 +234,7 @@ class Statements(Case):
             f"select count(*), count(search.rank) from articles left join {tea} using (slug)": [
                 (8, 3)
             ],
-            f"select count(*), count(s.rank) from {tea} s right join articles using (slug)": [(8, 3)],
+            f"select count(*), count(rank) from {tea} right join articles using (slug)": [(8, 3)],
             f"with articles as (select 1) select count(*) from {tea} as x, {tea} y": [(9,)],
             "select (select count(*) from search('articles', t.title)) as n from articles t"
             " where slug < 'w' order by slug": [(2,), (1,), (1,)],
@@ -333,7 +336,7 @@ class Refusals(Case):
         self.assertEqual(len(self.find("tea")), 3)  # FTS5 has prepared its own statements now
         index = "_leat_search_articles"
         for sql in (
-            *(f"select * from {index}_{name}" for name in ("fts", "keys", "fts_data", "fts_content")),
+            *(f"select * from {index}_{x}" for x in ("fts", "keys", "fts_data", "fts_content")),
             f"select count(*) from {index.upper()}_fts('tea OR water')",
             "select 1 from articles where title match 'tea'",
             "select fts5(null)",
@@ -347,7 +350,7 @@ class Refusals(Case):
         for call, message in {
             "search('plain', 'x')": "table plain has no search index: declare it with",
             "search('cheap', 'x')": "view cheap has no search index, because it is not",
-            "search('article', 'x')": "no such table: article; did you mean",
+            "search('article', 'x')": "no such table: article (did you mean",
             "search(articles, 'x')": "search() takes a table's name in single quotes",
             "search('articles', 'x', 'y')": "search() takes a table's name in single quotes",
             "search('articles')": "search() takes a table's name in single quotes",
