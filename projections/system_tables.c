@@ -510,7 +510,7 @@ static const struct system_table tables[] = {
            "`purge`, `purge_done`, `erasure_findings`, `applied_erasures` and `former_outputs` "
            "have the state and the findings of purges. `zone:NAME` is a hash of the rules of a "
            "time zone that a materialized view has read from its data.")},
-    {TABLE("_leat_parts", parts, BOUND_PLAN, "One row for each table.",
+    {TABLE("_leat_parts", parts, BOUND_PLAN, "One row for each table, view or search index.",
            "The statements that the job's tables were declared with. A changed job is compared "
            "with them."),
      .key = "kind, name"},

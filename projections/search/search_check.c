@@ -65,8 +65,7 @@ static int copy_texts(struct db *from, struct db *to, const struct search_layout
         rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row,
                         e);
     while (rc == 0 && (rc = db_next(row, e)) == 1) {
-        db_bind_args(insert, DB_ARGS(db_int(db_column_int(row, 0))));
-        for (int i = 1; i <= s->n_columns; i++)
+        for (int i = 0; i <= s->n_columns; i++)
             cell_bind_stored(insert, i + 1, (struct value[]){cell_stored(row, i)});
         rc = db_run(insert, e);
     }

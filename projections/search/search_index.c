@@ -10,8 +10,10 @@
 #include <string.h>
 
 #include "projections/dlq/pooled_format.h"
+#include "projections/jobfile_internal.h"
 #include "projections/search/search_layout.h"
 #include "projections/tables/hook.h"
+#include "projections/views/view_rows.h"
 #include "runtime/base/array.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
@@ -37,7 +39,7 @@ struct search_index {
     bool is_unknown;                    // any row may differ from its entry
     struct buf keys;                    // each is its length and a view_key_pack; they may repeat
     struct view_key key;
-    struct view_cell *cells; // room for one key
+    struct view_cell *cells; // room for a key, or for an id and its texts
     struct db_stmt *sql[N_SQL];
 };
 
@@ -117,42 +119,42 @@ void search_index_forget(struct jobfile *jf)
 
 // --- updating entries ---
 
+// Binds the first n parameters, and returns the statement.
+static struct db_stmt *with_cells(struct db_stmt *s, const struct view_cell *cells, int n)
+{
+    for (int i = 0; i < n; i++)
+        view_cell_bind(db_stmt_handle(s), i + 1, &cells[i]);
+    return s;
+}
+
 // Replaces or deletes the entry in the current row of search_layout.stale.
 static int update_entry(struct search_index *x, struct db_stmt *row, struct err *e)
 {
-    int64_t id = db_column_int(row, STALE_ID);
-    bool has_row = db_column_int(row, STALE_HAS_ROW) != 0;
-    struct db_stmt *next = x->sql[has_row ? TEXT_ADD : KEY_DROP];
+    struct view_cell *entry = x->cells;
+    int n = x->layout->n_columns, rc = 0;
 
-    db_bind_int(next, 1, id);
-    for (int i = 0; has_row && i < x->layout->n_columns; i++) {
-        struct view_cell text =
-            view_cell_of(sqlite3_column_value(db_stmt_handle(row), STALE_TEXTS + i));
-
-        view_cell_bind(db_stmt_handle(next), i + 2, &text);
-    }
-    db_bind_int(x->sql[TEXT_DROP], 1, id);
-    int rc = db_column_int(row, STALE_HAS_ENTRY) != 0 ? db_run(x->sql[TEXT_DROP], e) : 0;
-    return rc == 0 ? db_run(next, e) : rc;
+    entry[0] = VIEW_CELL_INT(db_column_int(row, STALE_ID));
+    if (db_column_int(row, STALE_HAS_ENTRY) != 0)
+        rc = db_run(with_cells(x->sql[TEXT_DROP], entry, 1), e);
+    if (rc != 0)
+        return rc;
+    if (db_column_int(row, STALE_HAS_ROW) == 0)
+        return db_run(with_cells(x->sql[KEY_DROP], entry, 1), e);
+    for (int i = 0; i < n; i++)
+        entry[1 + i] = view_cell_of(sqlite3_column_value(db_stmt_handle(row), STALE_TEXTS + i));
+    return db_run(with_cells(x->sql[TEXT_ADD], entry, 1 + n), e);
 }
 
 static int update_entries(struct search_index *x, int64_t first, int64_t last, struct err *e)
 {
-    struct db_stmt *stale = x->sql[STALE];
+    struct view_cell range[] = {VIEW_CELL_INT(first), VIEW_CELL_INT(last)};
+    struct db_stmt *stale = with_cells(x->sql[STALE], range, 2);
     int rc = 0;
 
-    db_bind_args(stale, DB_ARGS(db_int(first), db_int(last)));
     while (rc == 0 && (rc = db_next(stale, e)) == 1)
         rc = update_entry(x, stale, e);
     db_reset(stale);
     return rc;
-}
-
-static struct db_stmt *with_key(struct search_index *x, enum index_statement which)
-{
-    for (int i = 0; i < x->key.n; i++)
-        view_cell_bind(db_stmt_handle(x->sql[which]), i + 1, &x->cells[i]);
-    return x->sql[which];
 }
 
 static int read_id(struct db_stmt *s, int64_t *id, struct err *e)
@@ -161,9 +163,9 @@ static int read_id(struct db_stmt *s, int64_t *id, struct err *e)
 
     *id = rc == 1 ? db_column_int(s, 0) : 0;
     db_reset(s);
-    return rc == 0  ? err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged")
-           : rc < 0 ? rc
-                    : 0;
+    if (rc == 0)
+        return err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged");
+    return rc < 0 ? rc : 0;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -185,10 +187,10 @@ static int update_noted(struct db *db, struct search_index *x, struct err *e)
         bool is_key = view_key_unpack(key, x->key.n, x->cells);
 
         ASSERT(is_key);
-        rc = db_run(with_key(x, KEY_ADD), e);
+        rc = db_run(with_cells(x->sql[KEY_ADD], x->cells, x->key.n), e);
         if (rc != 0 || db_changes(db) > 0)
             continue;
-        rc = read_id(with_key(x, KEY_FIND), &id, e);
+        rc = read_id(with_cells(x->sql[KEY_FIND], x->cells, x->key.n), &id, e);
         if (rc == 0 && id < first_new)
             ARRAY_PUSH(ids, n, cap, id);
     }
@@ -292,9 +294,9 @@ static int create_if_missing(struct jobfile *jf, struct search_index *x, struct 
     if (!x->is_unknown)
         return rc;
     rc = db_exec(jf->db,
-                   arena_printf(&jf->arena, "%s INSERT INTO %s (%s, rank) VALUES ('hashsize', %d)",
-                                s->create, s->fts, s->fts, TERMS_BYTES),
-                   e);
+                 arena_printf(&jf->arena, "%s INSERT INTO %s (%s, rank) VALUES ('hashsize', %d)",
+                              s->create, s->fts, s->fts, TERMS_BYTES),
+                 e);
     return rc == 0 ? sync_fts(jf->db, e) : rc;
 }
 
@@ -331,7 +333,7 @@ static int prepare_statements(struct jobfile *jf, struct search_index *x, struct
 static int open_index(struct jobfile *jf, int table, struct err *e)
 {
     const struct jobtable *t = &jf->ddl.tables[table];
-    size_t n = (size_t)t->search->stored->n_pk;
+    size_t n = (size_t)t->search->stored->n_pk, n_cells = n + (size_t)t->search->n_columns;
 
     if (jf->search == NULL)
         jf->search =
@@ -341,7 +343,7 @@ static int open_index(struct jobfile *jf, int table, struct err *e)
     *x = (struct search_index){.table = t->name,
                                .layout = t->search,
                                .key = {arena_alloc(&jf->arena, n * sizeof *x->key.parts), (int)n},
-                               .cells = arena_alloc(&jf->arena, n * sizeof *x->cells)};
+                               .cells = arena_alloc(&jf->arena, n_cells * sizeof *x->cells)};
     for (int i = 0; i < x->key.n; i++)
         x->key.parts[i] = (struct view_key_part){i, VIEW_BINARY};
     hook_watch(jf, table, HOOK_SEARCH, note_write);

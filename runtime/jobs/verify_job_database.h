@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The part of `leat verify` that needs a job's code: it compares materialized views with their SQL.
+// The part of `leat verify` that needs a job's code or plan: it compares materialized views with
+// their SQL, and search indexes with their tables.
 #ifndef LEAT_JOBS_VERIFY_JOB_DATABASE_H
 #define LEAT_JOBS_VERIFY_JOB_DATABASE_H
 

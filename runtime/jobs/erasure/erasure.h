@@ -151,6 +151,7 @@
 //   how does a record change?      runtime/record/redaction: redact_record; runtime/log/redaction;
 //                                  runtime/broker/storage/redactions.h, which has the rules
 //   when is a file rewritten?      purge_database.c: rewrite_database; connect/spool_purge.c
+//   which words leave an index?    projections/search/search_index.c: search_index_rewrite
 //   which files are deleted?       server/leftover_files.c: classify_file
 //   which copies are waited for?   server/purge_copies.c: find_pending; replication/purge_mark.h
 //   what is in a list?             erasure_export.c: erasure_export_run; erasure_list.h;

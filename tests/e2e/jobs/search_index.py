@@ -149,7 +149,7 @@ class Index(unittest.TestCase):
         self.assertEqual(self.stored("select value from _leat_meta where name = 'format'"), [2007])
         self.assertIn("in place", self.deploy(
             code("", where="where slug <> 'a'").replace(', search = "body"', "")))
-        self.assertEqual(self.stored("select name from sqlite_schema where name glob '*search*'"), [])
+        self.assertEqual(self.stored("select 1 from sqlite_schema where name glob '*search*'"), [])
         self.assertEqual(self.stored("select value from _leat_meta where name = 'format'"), [7])
 
     def test_an_unused_database_starts_over(self) -> None:
@@ -193,7 +193,8 @@ class Index(unittest.TestCase):
             db.execute("pragma wal_checkpoint(truncate)")
         intact, index = path.read_bytes(), "_leat_search_notes"
         for damage in (f"update {index}_fts set c0 = 'milk' where rowid = 1",
-                       f"delete from {index}_keys where id = 1; delete from {index}_fts where rowid = 1",
+                       f"delete from {index}_keys where id = 1;"
+                       f"delete from {index}_fts where rowid = 1",
                        f"insert into {index}_fts (c0) values ('milk')",
                        f"update {index}_fts_docsize set sz = x'0202'",
                        f"update {index}_fts set c0 = 'milk' where rowid = 1;"
@@ -228,7 +229,8 @@ class Purge(unittest.TestCase):
 
     def test_an_erased_word_is_in_no_file(self) -> None:
         server, report = self.erase()
-        self.assertEqual((erasure.search(server.data, erasure.marker("ann")), report["kept"]), ([], []))
+        self.assertEqual(erasure.search(server.data, erasure.marker("ann")), [])
+        self.assertEqual(report["kept"], [])
         self.assertIn("table _leat_search_contacts_fts_data",
                       erasure.places(server.data, erasure.marker("bob")))
         erasure.register(server, "eve")

@@ -20,15 +20,16 @@ START = 1_800_000_000_000
 WORDS = ("red", "Green", "grün", "blue", "blues", "c++", "don't", "AND", "日本語", "1.5", "")
 JOB = """job "texts" { %(head)s, errors = { %(errors)s } }
 local a = table "a" [[ %(a)s ]] { %(ttl)s %(search_a)s }
-local b = table "b" [[ parent %(type)s %(references)s, i integer, rank text, primary key (i, parent) ]]
-  { %(search_b)s }
+local b = table "b" [[ parent %(type)s %(references)s, i integer, rank text,
+  primary key (i, parent) ]] { %(search_b)s }
 view "joined" [[ select a.title, b.rank, a.body || ' ' || b.rank as both from a
   join b on b.parent = a.id where %(filter)s ]] { materialized = true, %(search_joined)s }
 view "titles" [[ select title, max(body) as body, count(*) as n from a group by title ]]
   { materialized = true, key = "title", %(search_titles)s }
 local function sql(text) return function(v, ctx) ctx.db:sql(text, v) end end
 local input = from "in" { time = "at" }
-input:where "op == 'put'" :where "%(condition)s" :select { "id", "title", "body", "n", "at" } :into(a)
+input:where "op == 'put'" :where "%(condition)s"
+  :select { "id", "title", "body", "n", "at" } :into(a)
 input:where "op ~= 'put'" :match "op" {
   child = { a:put { id = "id" }, b:put { parent = "id", i = "n", rank = "title" } },
   count = a:add("id", { n = "n" }),
@@ -38,7 +39,9 @@ input:where "op ~= 'put'" :match "op" {
   append = sql "update a set body = substr(body, -20) || ' ' || :title where n >= :n",
   move = sql "update a set id = :other where id = :id",
   clear = sql "delete from b",
-  read = function(v, ctx) ctx.db.a:put { id = v.id, body = (ctx.db.titles:get(v.title or "") or {}).body } end,
+  read = function(v, ctx)
+    ctx.db.a:put { id = v.id, body = (ctx.db.titles:get(v.title or "") or {}).body }
+  end,
   fail = function(v, ctx)
     ctx.db.a:delete(v.other)
     ctx.db.a:put { id = v.id, title = "failed" }
@@ -101,14 +104,16 @@ def draw(seed: int) -> dict[str, str]:
     r = random.Random(f"search {seed}")
     key_type, keys = KEYS[r.choice(list(KEYS))]
     is_automatic, version, at = r.random() < 0.5, 1, START
-    parts = _first_version(r, key_type, "edition = 5" if is_automatic else "edition = 4, version = 1")
+    head = "edition = 5" if is_automatic else "edition = 4, version = 1"
+    parts = _first_version(r, key_type, head)
     files, steps = {"job.lua": JOB % parts}, []
     for turn in range(4):
         sends = []
         for _ in range(r.randrange(8, 30)):
             at += r.choice([0, 1, 100, 1000])
             op = r.choices(list(OPERATIONS), list(OPERATIONS.values()))[0]
-            sends.append(f"send{_record(r, r.choice(FAULTS) if r.random() < 0.1 else op, keys, at)}")
+            op = r.choice(FAULTS) if r.random() < 0.1 else op
+            sends.append(f"send{_record(r, op, keys, at)}")
         steps += ["t:restart() t:batch(function()", *sends, "end)"] if r.random() < 0.7 else sends
         if action := r.choice(["", "t:retry()", "t:skip()",
                                f"t:retry {{ value = {_record(r, 'put', keys, at)} }}"]):
