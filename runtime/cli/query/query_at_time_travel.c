@@ -45,6 +45,7 @@ int query_at(struct query_run *in, const struct query_spec *q, struct err *e)
         return err_set(e, LEAT_EUSAGE, "--live cannot be combined with --at");
     if (q->name != NULL && (named = query_run_named(in, q->name, e)) == NULL)
         return LEAT_ENOTFOUND;
+    // Refuses before the replay. The statements of a shell are checked when they run.
     if (search_refuse(bytes_str(named != NULL ? named->sql : q->sql), SEARCH_IN_TIME_TRAVEL, e) < 0)
         return LEAT_EINVAL;
     // The copy is read through the WAL index that `in` has opened.

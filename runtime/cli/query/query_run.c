@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include "projections/jobfile.h"
+#include "projections/search/search_query.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/query/result_spool.h"
@@ -275,6 +276,9 @@ static int run(struct query_run *in, const struct query_spec *q, const char *pre
     }
     struct query_reader *reader = prefix[0] == 0 ? in->reader : in->first;
     int rc = prefix[0] == 0 ? check_key(in, &request, e) : 0;
+    if (rc == 0 && in->pinned)
+        rc = search_refuse(q->name != NULL ? bytes_str(request.named->sql) : request.sql,
+                           SEARCH_IN_TIME_TRAVEL, e);
     if (rc == 0)
         rc = reader->ops->run(reader, &request, a, out, e);
     if (rc != 0 && e != NULL && e->tag == ERR_TAG_NEEDS_SHARD)

@@ -360,8 +360,9 @@ class Refusals(Case):
             response = self.sql(f"select * from {call}")
             self.assertEqual(response.status, 400)
             self.assertIn(message, response.body)
-        for query in ("find", "-p", "q=tea"), ("select 1 from search('articles', 'tea')",):
-            past = s.leat("query", "j", *query, "--at", "in:0@0", code=1)
+        sql = "select 1 from search('articles', 'tea');"
+        for query in ("find", "-p", "q=tea"), (sql,), ("-",):
+            past = s.leat("query", "j", *query, "--at", "in:0@0", stdin=sql, code=1)
             self.assertIn("search() cannot be used with --at", past.err)
 
     def test_views_and_steps_cannot_search(self):
