@@ -20,8 +20,12 @@
 #ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 #define LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 
-#include "projections/tables/ddl.h"
+#include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
+#include "runtime/db/db.h"
+
+struct ddl;
+struct jobtable;
 
 enum { SEARCH_KEY_COLUMNS_MAX = 32 };
 
