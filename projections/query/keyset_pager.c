@@ -2,10 +2,12 @@
 #include "projections/query/keyset_pager.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "projections/query/page_cursor.h"
 #include "projections/query/query_params.h"
 #include "projections/query/query_part.h"
+#include "projections/sql/sql_tree.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -46,6 +48,9 @@ struct pager {
     struct db_stmt *ranges[PAGE_TERMS_MAX][RANGE_KINDS]; // each is prepared on first use
     struct db_stmt *tie;                                 // has a row if two keys are equal
     struct buf last_key;                                 // the cells of the last row's key
+    // The query, with the terms of the order leading its `group by`; NULL if it has no such form.
+    const struct sql_core *grouped;
+    bool depends_on_scan; // its results may depend on the order of a group's rows
     struct page page;
 };
 
@@ -62,6 +67,177 @@ bool pager_takes_param(const struct query_request *q, struct bytes name)
 bool pager_binds_param(const struct query_request *q, const char *name)
 {
     return is_paged(q) && strncmp(name, PARAM, strlen(PARAM)) == 0;
+}
+
+// --- groups ---
+
+static bool is_grouped_by(const struct sql_expr *x, struct sql_expr *const *list, int n)
+{
+    for (int i = 0; i < n; i++)
+        if (sql_expr_equal(list[i], x))
+            return true;
+    return false;
+}
+
+// Tests whether `x` is a column of a table of which each group has one row.
+static bool is_of_grouped_key(struct pager *p, const struct sql_core *c, const struct sql_expr *x)
+{
+    const struct jobtable *t = x->kind == EXPR_COLUMN ? x->from->table : NULL;
+
+    for (int i = 0; t != NULL && i < t->n_pk; i++) {
+        if (t->pk[i] >= x->from->n_columns)
+            return false;
+        const struct sql_expr *key = sql_expr_column(&p->arena, x->from, t->pk[i]);
+        if (!is_grouped_by(key, c->group, c->n_group) || sql_expr_collation(key) != NULL)
+            return false;
+    }
+    return t != NULL && t->n_pk > 0;
+}
+
+// Tests whether equal values of `x` are identical, unlike 1 and 1.0, or 'a' and 'A' with `nocase`.
+static bool has_one_spelling(const struct sql_expr *x)
+{
+    const char *affinity = sql_expr_affinity(x);
+
+    return sql_expr_origin(x) != NULL && sql_expr_collation(x) == NULL &&
+           (strcmp(affinity, "INTEGER") == 0 || strcmp(affinity, "TEXT") == 0);
+}
+
+static bool is_exact_aggregate(const struct sql_expr *x)
+{
+    if (strcmp(x->op, "min") == 0 || strcmp(x->op, "max") == 0)
+        return has_one_spelling(x->args[0]);
+    if (strcmp(x->op, "sum") == 0)
+        return has_one_spelling(x->args[0]) && strcmp(sql_expr_affinity(x->args[0]), "TEXT") != 0;
+    return strcmp(x->op, "count") == 0;
+}
+
+// Returns false if no order of a group's rows can change the value of `x`, which may be NULL.
+static bool may_depend_on_scan(struct pager *p, const struct sql_core *c, const struct sql_expr *x)
+{
+    if (x == NULL || is_of_grouped_key(p, c, x))
+        return false;
+    if (x->aggregate)
+        return !is_exact_aggregate(x);
+    if (x->kind == EXPR_COLUMN)
+        return !is_grouped_by(x, c->group, c->n_group) || !has_one_spelling(x);
+    for (int i = 0; i < x->n_args; i++)
+        if (may_depend_on_scan(p, c, x->args[i]))
+            return true;
+    return x->select != NULL;
+}
+
+// Sets p->grouped. `distinct` becomes a `group by` of all results.
+static void find_groups(struct pager *p, const struct question *asked)
+{
+    const struct sql_select *s = p->order.select;
+
+    if (s == NULL || asked->columns == NULL || s->n_parts > 1 || s->limit != NULL)
+        return;
+    struct sql_core *c = s->parts[0];
+    if (c->windowed || (c->distinct ? c->aggregated : c->n_group == 0) ||
+        c->n_results != db_column_count(asked->s) || fail_switch("page_reads_all_groups"))
+        return;
+    if (c->distinct)
+        c->group = arena_alloc(&p->arena, (size_t)c->n_results * sizeof(struct sql_expr *));
+    for (int i = 0; c->distinct && i < c->n_results; i++)
+        c->group[c->n_group++] = c->results[i].expr;
+    c->distinct = false;
+
+    int n = 0;
+    struct sql_expr **group =
+        arena_alloc(&p->arena, (size_t)(p->order.n + c->n_group) * sizeof(struct sql_expr *));
+    for (const struct page_term *t = p->order.terms; n < p->order.n; t++) {
+        struct sql_expr *x = group[n++] = c->results[t->column].expr;
+
+        if (t->group_collation == NULL || !is_grouped_by(x, c->group, c->n_group))
+            return;
+    }
+    for (int i = 0; i < c->n_group; i++)
+        if (!is_grouped_by(c->group[i], group, n))
+            group[n++] = c->group[i];
+    p->depends_on_scan = may_depend_on_scan(p, c, c->having);
+    for (int i = 0; i < c->n_results; i++)
+        p->depends_on_scan |= may_depend_on_scan(p, c, c->results[i].expr);
+    c->group = group;
+    c->n_group = n;
+    p->grouped = c;
+}
+
+// Returns p->grouped with a range. SQLite stops at the limit only if ORDER BY repeats GROUP BY.
+static const char *grouped_range(const struct pager *p, struct range r, struct arena *a)
+{
+    struct sql_core core = *p->grouped, *parts = &core;
+    struct sql_order_term *order = arena_zalloc(a, (size_t)core.n_group * sizeof *order);
+    struct sql_select s = {&parts, 1, order, core.n_group,
+                           .limit = sql_expr_new(a, EXPR_LITERAL, PARAM "limit + 0", NULL, 0)};
+
+    for (int i = 0; i < core.n_group; i++) {
+        const struct page_term *t = &p->order.terms[i < p->order.n ? i : p->order.n - 1];
+
+        order[i] = (struct sql_order_term){.expr = core.group[i], .descending = t->descending};
+        if (i < p->order.n && (i > r.term || r.kind == RANGE_ALL))
+            order[i].nulls = t->nulls_first ? "first" : "last";
+        if (i > r.term || r.kind == RANGE_ALL)
+            continue;
+        const char *op = t->descending ? "<" : ">", *key = arena_printf(a, PARAM "%d", i);
+        struct sql_expr *x = sql_expr_new(a, EXPR_COLLATE, t->group_collation, &core.group[i], 1);
+        if (i < r.term || r.kind == RANGE_NULL) {
+            op = "is";
+        } else if (r.kind == RANGE_NOT_NULL) {
+            op = "is not";
+            key = "null";
+        }
+        x = sql_expr_binary(a, op, x, sql_expr_new(a, EXPR_LITERAL, key, NULL, 0));
+        core.where = sql_expr_binary(a, "and", core.where, x);
+    }
+    return sql_select_text(&s, a);
+}
+
+// How a statement reads its rows.
+struct range_scan {
+    uint32_t checksum; // of the b-trees that it opens, in their order, and of backward steps
+    bool sorts;
+};
+
+static int explain_scan(struct pager *p, const char *sql, struct arena *a, struct range_scan *out,
+                        struct err *e)
+{
+    enum { OPCODE = 1, ROOT_PAGE = 3 };
+    struct db_stmt *s = NULL;
+    int rc = reader_prepare(p->reader, bytes_str(arena_printf(a, "EXPLAIN %s", sql)), &s, e);
+
+    while (rc >= 0 && (rc = db_next(s, e)) == 1) {
+        struct bytes op = db_column_text(s, OPCODE);
+        bool opens = bytes_eq_str(op, "OpenRead") || bytes_eq_str(op, "ReopenIdx");
+
+        out->sorts |= bytes_eq_str(op, "SorterOpen");
+        if (opens || bytes_eq_str(op, "OpenAutoindex") || bytes_eq_str(op, "Prev"))
+            out->checksum = crc32c_more(out->checksum, op);
+        if (opens)
+            out->checksum = crc32c_more(out->checksum, db_column_text(s, ROOT_PAGE));
+    }
+    db_stmt_free(s);
+    return rc;
+}
+
+// Prepares a range as part of p->grouped if that is cheaper and equivalent, and else as `wrapped`.
+static int prepare_best(struct pager *p, struct range r, const char *wrapped, struct err *e)
+{
+    struct arena a = {0};
+    struct range_scan inside = {0}, around = {0};
+    const char *sql = p->grouped != NULL ? grouped_range(p, r, &a) : NULL;
+    int rc = sql != NULL ? explain_scan(p, sql, &a, &inside, e) : 0;
+    bool compares = p->depends_on_scan && !fail_switch("page_ignores_scan_order");
+
+    if (rc == 0 && compares)
+        rc = explain_scan(p, wrapped, &a, &around, e);
+    if (rc != 0 || sql == NULL || inside.sorts || (compares && inside.checksum != around.checksum))
+        sql = wrapped;
+    if (rc != LEAT_ETIMEDOUT) // the choice is kept, so it must not depend on one request's deadline
+        rc = reader_prepare(p->reader, bytes_str(sql), &p->ranges[r.term][r.kind], e);
+    arena_deinit(&a);
+    return rc;
 }
 
 // --- statements ---
@@ -111,7 +287,7 @@ static int prepare_range(struct pager *p, struct range r, struct err *e)
             buf_append_str(&sql, t->nulls_first ? " NULLS FIRST" : " NULLS LAST");
     }
     buf_append_str(&sql, " LIMIT " PARAM "limit + 0"); // a bare parameter may be recompiled
-    int rc = reader_prepare(p->reader, buf_bytes(&sql), &p->ranges[r.term][r.kind], e);
+    int rc = prepare_best(p, r, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc;
 }
@@ -139,6 +315,8 @@ int pager_new(struct reader *r, const struct plan_query *q, const struct questio
     p->reader = r;
     int rc = page_order_parse(r, q, asked, &p->arena, &p->order, e);
     p->select = wrap(asked, &p->order, &p->arena);
+    if (rc == 0)
+        find_groups(p, asked);
     if (rc == 0)
         rc = prepare_tie(p, e);
     if (rc == 0)
@@ -202,6 +380,21 @@ static void list_ranges_after_key(struct page *page, const struct page_order *or
     }
 }
 
+// Lists the ranges of a first page. An index yields groups only with the nulls as its lowest keys.
+static void list_first_ranges(struct pager *p)
+{
+    const struct page_term *t = p->order.terms;
+    struct page *page = &p->page;
+
+    if (p->grouped == NULL || t->nulls_first != t->descending) {
+        page->ranges[page->n_ranges++] = (struct range){0, RANGE_ALL};
+        return;
+    }
+    page->ranges[!t->nulls_first] = (struct range){0, RANGE_NULL};
+    page->ranges[t->nulls_first] = (struct range){0, RANGE_NOT_NULL};
+    page->n_ranges = 2;
+}
+
 int pager_begin(struct pager *p, const struct query_request *q, struct arena *a, struct err *e)
 {
     const struct bytes *limit = query_request_param(q, "limit");
@@ -216,7 +409,7 @@ int pager_begin(struct pager *p, const struct query_request *q, struct arena *a,
                           page->rows_left > QUERY_ROWS_MAX))
         return err_set(e, LEAT_EINVAL, "parameter limit must be between 1 and %d", QUERY_ROWS_MAX);
     if (after == NULL || after->n == 0)
-        page->ranges[page->n_ranges++] = (struct range){0, RANGE_ALL};
+        list_first_ranges(p);
     else if (page_cursor_decode(*after, page->scope, a, page->key, p->order.n))
         list_ranges_after_key(page, &p->order);
     else

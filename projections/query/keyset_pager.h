@@ -9,6 +9,14 @@
 //
 // Each range has its own statement, and they run in one snapshot until the page is full. Unlike a
 // single condition with OR or row values, each can seek, whatever the directions and nulls.
+//
+// A range is a select around the query, which SQLite flattens. It never flattens `group by` or
+// `distinct`, and would compute all later groups for each page. So if the order consists of grouped
+// expressions, the range's condition, order and limit go into the query itself, provided that
+//
+//   - SQLite then needs no sorter, and
+//   - it visits the rows of a group in the same order, or no result can depend on that order, as
+//     that of group_concat, a sum of floats or the spelling of a `nocase` key does.
 #ifndef LEAT_PROJECTIONS_QUERY_KEYSET_PAGER_H
 #define LEAT_PROJECTIONS_QUERY_KEYSET_PAGER_H
 

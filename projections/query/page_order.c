@@ -104,13 +104,18 @@ static void choose_comparison(const struct parser *p, const char *collation, str
         t->after = type->holds == HELD_DECIMAL ? " AS TEXT) COLLATE _leat_decimal" : " AS NUMERIC)";
         return;
     }
-    if (collation == NULL)
-        collation = x != NULL ? sql_expr_collation(x)
-                              : query_declared_collation(p->db, p->asked->s, t->column);
+    const char *own =
+        x != NULL ? sql_expr_collation(x) : query_declared_collation(p->db, p->asked->s, t->column);
+
+    own = own != NULL ? own : "binary";
+    collation = collation != NULL ? collation : own;
     t->is_mixed = x == NULL || !has_affinity(p->select, index, sql_expr_affinity(x));
+    // A condition that is copied below `distinct` could let a second spelling of a value pass.
+    t->is_mixed |= x != NULL && p->select->parts[0]->distinct && strcmp(own, "binary") != 0 &&
+                   strcasecmp(collation, own) != 0;
     t->before = t->is_mixed ? "+" : "";
-    t->after = arena_printf(p->arena, " COLLATE %s",
-                            db_quoted(collation != NULL ? collation : "binary", p->arena));
+    t->after = arena_printf(p->arena, " COLLATE %s", db_quoted(collation, p->arena));
+    t->group_collation = !t->is_mixed && strcasecmp(collation, own) == 0 ? collation : NULL;
 }
 
 static int parse_term(struct parser *p, struct page_term *t, struct err *e)
@@ -163,9 +168,9 @@ static int check_settings(const struct plan_query *q, struct err *e)
 int page_order_parse(struct reader *r, const struct plan_query *q, const struct question *asked,
                      struct arena *a, struct page_order *out, struct err *e)
 {
-    struct parser p = {.db = r->db, .asked = asked, .select = result_tree(r, asked, a), .arena = a};
+    *out = (struct page_order){.select = result_tree(r, asked, a)};
+    struct parser p = {.db = r->db, .asked = asked, .select = out->select, .arena = a};
 
-    *out = (struct page_order){0};
     sql_lexer_init(&p.lexer, bytes_str(q->page));
     do {
         p.token = sql_next(&p.lexer);

@@ -13,14 +13,17 @@ enum { PAGE_TERMS_MAX = 8 };
 struct page_term {
     int column; // the index of the statement's result column
     bool descending, nulls_first;
-    bool is_mixed; // the column may have several affinities, in the parts of a compound select
+    bool is_mixed; // a condition would compare differently inside the query, so it stays outside
     const char *before, *after; // the SQL around a value that makes it compare as `order by` does
+    // The collation, if the term compares exactly as `group by` compares its column; else NULL.
+    const char *group_collation;
 };
 
 struct page_order {
     struct page_term terms[PAGE_TERMS_MAX];
     int n;
-    uint32_t checksum; // changes if a cursor would get another meaning
+    uint32_t checksum;         // changes if a cursor would get another meaning
+    struct sql_select *select; // the statement's tree, or NULL
 };
 
 // Also refuses the settings that contradict `page`. Returns LEAT_ELOAD for a mistake.

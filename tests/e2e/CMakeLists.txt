@@ -56,7 +56,7 @@ leat_outside_test(e2e_memory_budget@hundred operate/memory_budget.py -k busy_job
 leat_outside_test(e2e_backfill@long sinks/backfill.py Appends ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_postgres_tables@long sinks/postgres_tables.py FailingKeys ENV LEAT_LONG=1
                   TIER faults)
-leat_outside_test(e2e_paging@long api/paging.py Orders ENV LEAT_LONG=1 TIER faults)
+leat_outside_test(e2e_paging@long api/paging.py Orders Groups ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_tls@long security/tls.py -k HalfOpen ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_dead_letter_scenario@long jobs/dead_letter_scenario.py ENV LEAT_BAD=12
                   TIER faults)

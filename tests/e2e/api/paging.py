@@ -160,6 +160,83 @@ class Orders(Case):
         self.assertEqual([r["id"] for r in json.loads(local.out)], ids[100:200])
 
 
+class Groups(Case):
+    """The ranges of these queries are part of the statement itself, if an index has their order."""
+
+    JOB = """input:into(table "g" [[ id integer primary key, n integer, f real, s text,
+        c text collate nocase, d decimal(9,2), w decimal(30,4), at time, b bool, x any ]]
+        { index = { "n, s", "s desc, d", "c, b", "d", "at desc, n", "x", "f, c", "w" } })
+      view "priced" [[ select id, n, s, d, d * 2 as twice from g where d > 0 ]]"""
+    KEYS = ["n", "n s", "s", "s d", "c", "c b", "d", "at", "at n", "x", "f", "f c", "w", "b"]
+    AGGREGATES = ["count(*)", "sum(d)", "max(at)", "min(c)", "sum(w)", "avg(f)", "max(x)", "id",
+                  "count(distinct s)", "group_concat(id)", "json_group_array(d)",
+                  "count(*) filter (where b)"]  # fmt: skip
+    OTHERS = [
+        ("select g.id, g.at, count(t.id) k from g left join t on t.n = g.n group by g.id", "at id"),
+        ("select g.id, g.c, group_concat(t.id) k from g join t using (s) group by g.id", "c id"),
+        ("select g.id, g.c, max(t.d) k from g left join t on t.id = g.n group by g.id", "id"),
+        ("select t.n, count(*) k from t right join g on t.id = g.id + 9 group by t.n", "n"),
+        ("select n, s, sum(twice) k from priced group by 1, 2", "n s"),
+        ("select s, count(*) k from g where n = 9 group by n, s", "s"),
+        ("select n % 3 as m, count(*) k from g group by m", "m"),
+        ("select s collate nocase as s, count(*) k from g group by 1", "s"),
+        ("select n, count(*) k from g group by n order by k", "k n"),
+        ("select n, rank() over (order by count(*)) k from g group by n", "n"),
+        ("select n, count(*) k from g group by n order by n limit 4", "n"),
+        ("select distinct n, count(*) > 0 as k from g group by n, s", "n"),
+        ("with u(s) as (select s from g union all select c from g) select distinct s from u", "s"),
+    ]
+
+    def statement(self, rng):
+        keys = rng.choice(self.KEYS).split()
+        where = rng.choice(["", "", "where id % 5 > 0", "where b or id % 2"])
+        if rng.random() < 0.25:
+            return f"select distinct {', '.join(keys)} from g {where}", keys
+        chosen = rng.sample(self.AGGREGATES, rng.randint(1, 2))
+        results = ", ".join(keys + [f"{x} as a{i}" for i, x in enumerate(chosen)])
+        groups = ", ".join(rng.sample(keys, len(keys)))
+        having = rng.choice(["", "", "having count(*) > 1", "having sum(d) > 9.5"])
+        return f"select {results} from g {where} group by {groups} {having}", keys
+
+    def test_pages_equal_the_unpaged_result(self):
+        seed = int(os.environ.get("LEAT_SEED", size(1, random.randrange(10**9))))
+        print("LEAT_SEED", seed)
+        rng = random.Random(seed)
+        rows = [
+            {"id": i} | {k: rng.choice([*v, None]) for k, v in VALUES.items()} for i in range(120)
+        ]
+        statements = [self.statement(rng) for _ in range(size(100, 400))]
+        cases = []
+        for sql, keys in statements + [(sql, keys.split()) for sql, keys in self.OTHERS] * 3:
+            usual = rng.choice(["", " desc"])
+            order = ", ".join(
+                key
+                + (" collate binary" if key == "c" and rng.random() < 0.2 else "")
+                + rng.choice([usual] * 4 + ["", " desc"])
+                + rng.choice([""] * 4 + [" nulls first", " nulls last"])
+                for key in keys
+            )
+            cases.append((sql, order))
+        queries = [
+            f'query "q{i}" {{ page = "{order}", sql = "{sql}" }}\n'
+            for i, (sql, order) in enumerate(cases)
+        ]
+        s = self.serve(self.JOB + "".join(queries), rows)
+        for i, (sql, order) in enumerate(cases):
+            with self.subTest(sql=sql, page=order):
+                paged = paged_rows(self.get, f"/q/j/q{i}?limit={rng.randint(1, 6)}")
+                whole = {"sql": f"select * from ({sql}) order by {order}"}
+                self.assertGreater(len(paged), 1)
+                self.assertEqual(paged, s.request("POST", "/v1/jobs/j/sql", whole).json)
+
+    def test_control_a_backward_scan_reverses_lists(self):
+        query = """query "q" { page = "n desc",
+                               sql = "select n, group_concat(id) as ids from g group by n" }"""
+        for fail, ids in ("", "1,2"), ("page_ignores_scan_order", "2,1"):
+            self.serve(self.JOB + query, [{"id": 1, "n": 5}, {"id": 2, "n": 5}], fail=fail)
+            self.assertEqual(self.get("/q/j/q").json, [{"n": 5, "ids": ids}])
+
+
 class Requests(Case):
     def test_unchanged_rows_come_once_during_writes(self):
         self.serve(PLAIN, ROWS)

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Questions to the read model: parameters, types, positions, limits; and what is found at load.
+#include <sqlite3.h>
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/query/query_internal.h"
 #include "projections/sinks/feed_source.h"
+#include "runtime/base/failpoint.h"
 #include "tests/unit/projections/fixture.h"
 
 static struct plan_param params[] = {
@@ -395,10 +398,94 @@ static void doubtful_mirrors_resync(void **state)
     arena_deinit(&a);
 }
 
+// Returns the steps of SQLite's virtual machine in the reader's statements since the last call.
+static int steps_taken(struct query_reader *r)
+{
+    sqlite3 *db = db_handle(container_of(r, struct reader, base)->db);
+    int steps = 0;
+
+    for (sqlite3_stmt *s = NULL; (s = sqlite3_next_stmt(db, s)) != NULL;)
+        steps += sqlite3_stmt_status(s, SQLITE_STMTSTATUS_VM_STEP, true);
+    return steps;
+}
+
+// Returns the steps for the costliest of a query's first three pages of 10 rows.
+static int steps_of_pages(struct fixture *fx, const struct plan_query *query)
+{
+    struct bytes names[] = {BYTES_LIT("limit"), BYTES_LIT("after")};
+    struct bytes texts[] = {BYTES_LIT("10"), BYTES_LIT("")};
+    struct query_request q = {
+        .named = query, .names = names, .texts = texts, .n_params = 2, .deadline_ms = 600000};
+    struct query_reader *r = reader(fx);
+    struct query_answer a;
+    int most = 0;
+
+    for (int page = 0; page < 3; page++) {
+        ok(fx, r->ops->run(r, &q, &fx->a, &a, &fx->e));
+        assert_int_equal(a.n_rows, 10);
+        texts[1] = bytes_str(a.next);
+        int steps = steps_taken(r);
+        most = steps > most ? steps : most;
+    }
+    r->ops->close(r);
+    return most;
+}
+
+static void a_page_of_groups_costs_one_page(void **state)
+{
+    static const char sums[] = "select shop, who, count(*) n, sum(price) total from t "
+                               "group by who, shop having count(*) > 1";
+    static const char of_shop[] = "select who, max(at) at from t where shop = 1 group by shop, who";
+    static struct plan_query paged[] = {
+        {.sql = sums, .page = "shop, who"},
+        {.sql = sums, .page = "shop desc, who desc"},
+        {.sql = sums, .page = "shop nulls last, who"},
+        {.sql = of_shop, .page = "who"},
+        {.sql = of_shop, .page = "who desc"},
+        {.sql = "select mail, group_concat(id) ids from t group by mail", .page = "mail"},
+        {.sql = "select at, json_group_array(id) ids from t group by at", .page = "at desc"},
+        {.sql = "select price, count(*) n from t group by price", .page = "price desc"},
+        {.sql = "select distinct who, shop from t", .page = "shop, who"},
+        {.sql = "select distinct mail from t", .page = "mail"},
+        {.sql = "select a.id, a.mail, count(b.id) n from t a left join t b on b.price = a.price "
+                "group by a.id",
+         .page = "id desc"}};
+    struct fixture *fx = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(paged); i++)
+        paged[i].name = arena_printf(&fx->a, "q%zu", i);
+    fx->tables[2] = (struct plan_table){.name = "t",
+                                        .body = "id integer primary key, shop integer, who text, "
+                                                "mail text collate nocase, price decimal(9,2), "
+                                                "at time",
+                                        .aggregate = -1};
+    fx->plan.queries = paged;
+    fx->plan.n_queries = ARRAY_LEN(paged);
+    open_file(fx);
+    begin(fx);
+    ok(fx, db_exec(jobfile_of(fx->s)->db,
+                   "CREATE INDEX a ON t (shop, who); CREATE INDEX b ON t (mail);"
+                   "CREATE INDEX c ON t (at DESC); CREATE INDEX d ON t (price);"
+                   "WITH RECURSIVE r(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM r WHERE n < 5999)"
+                   " INSERT INTO t SELECT n, n / 2000, 'c' || (n / 2), 'M' || (n / 2), n / 2, n / 2"
+                   " FROM r",
+                   &fx->e));
+    ok(fx, commit_to(fx, 13));
+    for (size_t i = 0; i < ARRAY_LEN(paged); i++) {
+        int steps = steps_of_pages(fx, &paged[i]);
+
+        failpoint_arm("page_reads_all_groups");
+        int steps_for_all = steps_of_pages(fx, &paged[i]);
+        failpoint_arm(NULL);
+        if (steps > 1500 || steps_for_all < 15000)
+            fail_msg("query %zu takes %d steps, and %d for all groups", i, steps, steps_for_all);
+    }
+}
+
 const struct CMUnitTest query_tests[] = {
     T(answers_are_typed_and_placed), T(parameters_are_checked), T(free_sql_is_fenced),
     T(positions_are_waited_for),     T(a_position_stays_short), T(file_describes_itself),
     T(memory_is_asked_too),          T(checked_at_load),        T(lost_types_are_told),
-    T(doubtful_mirrors_resync),
+    T(doubtful_mirrors_resync),      T(a_page_of_groups_costs_one_page),
 };
 const size_t n_query_tests = sizeof query_tests / sizeof query_tests[0];
