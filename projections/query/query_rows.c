@@ -18,8 +18,10 @@
 #include "projections/sql/wide_decimal.h"
 #include "projections/tables/rows.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/number.h"
 #include "runtime/db/db_limits.h"
+#include "runtime/plan/editions/editions.h"
 
 enum {
     BATCH_BYTES = 64 << 10,
@@ -269,9 +271,11 @@ static int tell_timeout(struct reader *r, const struct query_request *q, int64_t
                        &plan, NULL) == 0)
         table = query_tables_scanned(r->ddl, plan, sql, a);
     db_stmt_free(plan);
-    return err_set(e, LEAT_ETIMEDOUT, "the query ran longer than %d ms%s%s", (int)ms,
-                   table != NULL ? "; it does a full scan of table " : "",
-                   table != NULL ? table : "");
+    return err_set_tagged(
+        e, LEAT_ETIMEDOUT,
+        edition_has(r->ddl->edition, RULE_TIMEOUT_STATUS) ? ERR_TAG_TOO_SLOW : ERR_TAG_NONE,
+        "the query ran longer than %d ms%s%s", (int)ms,
+        table != NULL ? "; it does a full scan of table " : "", table != NULL ? table : "");
 }
 
 int reader_collect(struct reader *r, const struct query_request *q, const struct question *asked,

@@ -203,7 +203,7 @@ const struct http_route route_sql = {
                "or live. Enabled in `leat run`, and in `leat serve` with `sql = true`.",
     .shards = HTTP_SHARDS_EACH,
     .awaits_upstream = true,
-    .params = {PARTIAL_PARAM},
+    .params = {PARTIAL_PARAM, SPREADSHEET_PARAM},
     .members = {{"sql", HTTP_TEXT, "the statement", HTTP_REQUIRED},
                 {"merge", HTTP_TEXT, "a statement over `rows`, the results of `sql` in all shards",
                  HTTP_OPTIONAL},

@@ -77,7 +77,7 @@ static int read_extent(struct http_call *c, struct search_query *q, struct err *
         return err_set(e, LEAT_EINVAL, "follow has no end, so it excludes until and download");
     if (download != NULL && strcmp(download, "ndjson") != 0 && strcmp(download, "csv") != 0)
         return err_set(e, LEAT_EINVAL, "download must be ndjson or csv, not \"%s\"", download);
-    if (download != NULL)
+    if (download != NULL && c->format != HTTP_SPREADSHEET)
         c->format = strcmp(download, "csv") == 0 ? HTTP_CSV : HTTP_NDJSON;
     if (download != NULL || (q->follow && c->format == HTTP_EVENTS))
         q->limit = q->scan = INT64_MAX;
@@ -137,8 +137,8 @@ static int send_rows(struct http_stream *stream, struct feed *f, struct err *e)
 {
     SCOPED(buf_deinit) struct buf items = BUF_EMPTY, rows = BUF_EMPTY;
 
-    if (f->searched < 0 && f->format == HTTP_CSV)
-        http_rows_heading(columns, ARRAY_LEN(columns), &rows);
+    if (f->searched < 0 && http_format_is_csv(f->format))
+        http_rows_heading(f->format, columns, ARRAY_LEN(columns), &rows);
     buf_append_byte(&items, '[');
     TRY(search_step(f->search, &items, e));
     json_put_close(&items, ']');
@@ -182,7 +182,7 @@ static void start_feed(struct broker_call *d, struct search *s, bool follow)
     if (c->format != HTTP_EVENTS) {
         feed.type = http_format_type(c->format);
         http_answer_header(&c->answer, "Content-Disposition", "attachment; filename=\"%s.%s\"",
-                           d->topic.name, http_text(c, "download"));
+                           d->topic.name, c->format == HTTP_NDJSON ? "ndjson" : "csv");
     }
     http_stream_feed(c, &feed);
 }

@@ -29,9 +29,9 @@ struct merge_call {
 
 // Returns whether a failed leg fails the request with its own status. Other failures only make the
 // shard missing: it is unavailable, or its version lacks the query.
-static bool fails_request(const struct http_call *c, const struct scatter_leg *leg)
+static bool fails_request(struct http_call *c, const struct scatter_leg *leg)
 {
-    if (leg->status == 408 || leg->status == 504)
+    if (scatter_leg_has_code(c, leg, "timeout") || scatter_leg_has_code(c, leg, "position"))
         return !c->partial;
     return leg->status / 100 == 4 && leg->status != 404;
 }

@@ -25,6 +25,7 @@ enum err_tag {
     ERR_TAG_DATABASE_OLDER,  // the job database is older than what the job has published
     ERR_TAG_NEEDS_SHARD,     // a query of a job with shards does not say which of them answers
     ERR_TAG_INVALID_JSON,    // a query's column that is to be embedded as JSON holds other text
+    ERR_TAG_TOO_SLOW,        // a timeout that clients should not repeat (RULE_TIMEOUT_STATUS)
     ERR_TAG_NOT_UNIQUE,      // a row violates `unique`; the message ends with SQLite's
     ERR_TAG_TOPIC_NOT_READ,  // a position names a topic that the job does not read
     ERR_TAG_UNREPLICATED,    // a writer must pause: too many of its commits are unconfirmed

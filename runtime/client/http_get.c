@@ -5,21 +5,82 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/param.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/base/hex.h"
 #include "runtime/record/value.h"
 
-enum { READ_BYTES = 65536, STATUS_NOT_MODIFIED = 304 };
+enum { READ_BYTES = 65536, STATUS_NO_CONTENT = 204, STATUS_NOT_MODIFIED = 304 };
 
-// One request. It is sent as HTTP/1.0, so the body has no chunks and ends with the connection.
+// One request and its response.
 struct exchange {
     const struct http_ask *how;
     const char *scheme; // "http://" or "https://", for messages
     struct tcp_stream stream;
     int status;
-    int64_t missing; // the bytes of Content-Length that have not arrived; at most 0 without one
-    struct buf in;   // what has been received and not used yet
+    enum { ENDS_AT_CLOSE, ENDS_AT_LENGTH, ENDS_AT_LAST_CHUNK } framing;
+    int64_t missing; // the bytes of Content-Length that have not arrived
+    struct http_chunks chunks;
+    struct buf in; // what has been received and not used yet; of the body, only its data
 };
+
+// Returns the state after a byte outside of a chunk's data. A line end is passed as its CR.
+static enum http_chunk_state chunk_state_after(struct http_chunks *c, uint8_t byte)
+{
+    bool in_size = c->state == CHUNK_START || c->state == CHUNK_SIZE;
+
+    if (byte == '\n')
+        return CHUNK_MALFORMED;
+    if (in_size && hex_digit(byte) >= 0 && c->size <= UINT64_MAX / 16) {
+        c->size = 16 * c->size + (unsigned)hex_digit(byte);
+        return CHUNK_SIZE;
+    }
+    switch (c->state) {
+    case CHUNK_SIZE:
+    case CHUNK_EXTENSION:
+        if (byte == '\r')
+            return c->size > 0 ? CHUNK_DATA : CHUNK_TRAILERS;
+        return !in_size || byte == ';' || byte == ' ' || byte == '\t' ? CHUNK_EXTENSION
+                                                                      : CHUNK_MALFORMED;
+    case CHUNK_DATA_END:
+        return byte == '\r' ? CHUNK_START : CHUNK_MALFORMED;
+    case CHUNK_TRAILERS:
+        return byte == '\r' ? CHUNK_DONE : CHUNK_IN_TRAILER;
+    case CHUNK_IN_TRAILER:
+        return byte == '\r' ? CHUNK_TRAILERS : CHUNK_IN_TRAILER;
+    default:
+        return CHUNK_MALFORMED;
+    }
+}
+
+void http_chunks_decode(struct http_chunks *c, struct buf *b, size_t from)
+{
+    size_t at = from, end = b->n;
+
+    ASSERT(from <= end);
+    for (b->n = from; at < end && c->state != CHUNK_DONE && c->state != CHUNK_MALFORMED;) {
+        if (c->state == CHUNK_DATA) {
+            size_t n = (size_t)MIN(c->size, end - at);
+
+            memmove(b->p + b->n, b->p + at, n);
+            b->n += n;
+            at += n;
+            c->size -= n;
+            c->state = c->size > 0 ? CHUNK_DATA : CHUNK_DATA_END;
+            continue;
+        }
+        uint8_t byte = b->p[at++];
+
+        if (c->needs_lf)
+            c->state = byte == '\n' ? chunk_state_after(c, '\r') : CHUNK_MALFORMED;
+        else if (byte != '\r')
+            c->state = chunk_state_after(c, byte);
+        c->needs_lf = byte == '\r';
+    }
+}
 
 // As a server knows itself: [::1]:8080, also where the brackets were left out.
 static struct address host_header(const char *authority)
@@ -34,19 +95,40 @@ static struct address host_header(const char *authority)
     return a;
 }
 
-// Returns 1 if more has come, 0 at the end, or an error.
+// Removes the framing from the bytes that have arrived, which begin at offset `from`.
+static void unframe(struct exchange *x, size_t from)
+{
+    if (x->framing == ENDS_AT_LAST_CHUNK)
+        http_chunks_decode(&x->chunks, &x->in, from);
+    if (x->framing == ENDS_AT_LENGTH) {
+        x->in.n = from + MIN(x->in.n - from, (size_t)x->missing);
+        x->missing -= (int64_t)(x->in.n - from);
+    }
+}
+
+// Returns 1 if more may have come, 0 at the end, or an error.
 static int receive(struct exchange *x, struct err *e)
 {
-    ssize_t n;
-
+    if (x->chunks.state == CHUNK_MALFORMED)
+        return err_set(e, LEAT_EPROTO,
+                       "the response of %s%s has a malformed chunk: check the proxy at that "
+                       "address",
+                       x->scheme, x->how->authority);
+    if (x->chunks.state == CHUNK_DONE || (x->framing == ENDS_AT_LENGTH && x->missing == 0))
+        return 0;
     buf_reserve(&x->in, READ_BYTES);
-    n = tcp_stream_receive(&x->stream, x->in.p + x->in.n, READ_BYTES);
+    ssize_t n = tcp_stream_receive(&x->stream, x->in.p + x->in.n, READ_BYTES);
     if (n < 0)
         return err_set(e, errno == EINTR ? LEAT_ECANCELED : LEAT_ECONNECT, "%s%s: %s", x->scheme,
                        x->how->authority,
                        errno == EAGAIN ? "timed out waiting for a response" : strerror(errno));
+    if (n == 0 && x->framing != ENDS_AT_CLOSE)
+        return err_set(e, LEAT_ECLOSED, "the response of %s%s broke off before its end%s",
+                       x->scheme, x->how->authority,
+                       x->how->verb != NULL ? ", and the request may have been executed"
+                                            : ": try again");
     x->in.n += (size_t)n;
-    x->missing -= n;
+    unframe(x, x->in.n - (size_t)n);
     return n > 0;
 }
 
@@ -75,7 +157,7 @@ static int send_request(struct exchange *x, const char *accept, struct bytes jso
     struct buf out = BUF_EMPTY;
     int rc = 0;
 
-    buf_printf(&out, "%s %s HTTP/1.0\r\nHost: %s\r\nAccept: %s\r\n",
+    buf_printf(&out, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\nAccept: %s\r\n",
                how->verb != NULL ? how->verb : "GET", how->path, host_header(how->authority).text,
                how->accept != NULL ? how->accept : accept);
     if (how->token != NULL) {
@@ -94,14 +176,20 @@ static int send_request(struct exchange *x, const char *accept, struct bytes jso
     return rc;
 }
 
+// Returns where the value of a header begins, or "". `line` is a line end, the name and a colon,
+// and `end` is where the headers end.
+static const char *header_value(const struct exchange *x, const char *end, const char *line)
+{
+    const char *found = strcasestr((const char *)x->in.p, line);
+    const char *value = found != NULL && found < end ? found + strlen(line) : "";
+
+    return value + strspn(value, " \t");
+}
+
 // Fails for a redirect, which is never followed: the token is meant for the given address only.
-// `end` is where the headers end.
 static int redirected(const struct exchange *x, const char *end, struct err *e)
 {
-    const char *header = strcasestr((const char *)x->in.p, "\r\nLocation:");
-    const char *target = header != NULL && header < end ? strchr(header, ':') + 1 : "";
-
-    target += strspn(target, " \t");
+    const char *target = header_value(x, end, "\r\nLocation:");
     int n = (int)strcspn(target, "?\r\n"); // a login page's query is long, and may have secrets
 
     return err_set(
@@ -109,6 +197,39 @@ static int redirected(const struct exchange *x, const char *end, struct err *e)
         "%s%s responded with a redirect (status %d)%s%.*s. leat does not follow "
         "redirects: give --http the server's final address, with https:// if it uses TLS",
         x->scheme, x->how->authority, x->status, n > 0 ? " to " : "", n, target);
+}
+
+// Finds the end of the final response's headers, or returns NULL. Drops interim responses (1xx).
+static const char *find_head(struct buf *in)
+{
+    const char *end;
+
+    while ((end = strstr(buf_cstr(in), "\r\n\r\n")) != NULL &&
+           bytes_starts(buf_bytes(in), BYTES_LIT("HTTP/1.1 1")))
+        buf_consume(in, (size_t)(end + 4 - (const char *)in->p));
+    return end;
+}
+
+// Determines how the body ends (RFC 9112, 6.3), and drops the headers.
+static int begin_body(struct exchange *x, const char *end, struct err *e)
+{
+    const char *coding = header_value(x, end, "\r\nTransfer-Encoding:");
+    const char *length = header_value(x, end, "\r\nContent-Length:");
+    bool is_empty = x->status == STATUS_NO_CONTENT || x->status == STATUS_NOT_MODIFIED;
+
+    if (!is_empty && strncasecmp(coding, "chunked", strlen("chunked")) == 0)
+        x->framing = ENDS_AT_LAST_CHUNK;
+    else if (is_empty || (coding[0] == 0 && isdigit((unsigned char)length[0])))
+        x->framing = ENDS_AT_LENGTH;
+    else if (coding[0] != 0 || length[0] != 0)
+        return err_set(e, LEAT_EPROTO,
+                       "the response of %s%s has an unknown Transfer-Encoding or an invalid "
+                       "Content-Length: check the proxy at that address",
+                       x->scheme, x->how->authority);
+    x->missing = is_empty ? 0 : strtoll(length, NULL, 10);
+    buf_consume(&x->in, (size_t)(end + 4 - (const char *)x->in.p));
+    unframe(x, 0);
+    return 0;
 }
 
 // Sends the request and reads the answer up to its body. Call exchange_end after a failure too.
@@ -124,7 +245,7 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
     if (rc == 0)
         rc = send_request(x, accept, json, e);
     while (rc >= 0 && end == NULL && (rc = receive(x, e)) == 1)
-        end = strstr(buf_cstr(&x->in), "\r\n\r\n");
+        end = find_head(&x->in);
     if (rc < 0)
         return rc;
     if (x->in.n == 0)
@@ -141,11 +262,7 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
         buf_append(how->head, x->in.p, (size_t)(end + 2 - (const char *)x->in.p));
     if (x->status / 100 == 3 && x->status != STATUS_NOT_MODIFIED)
         return redirected(x, end, e);
-    const char *length = strcasestr((const char *)x->in.p, "\r\nContent-Length:");
-    x->missing = length != NULL && length < end ? strtoll(strchr(length, ':') + 1, NULL, 10) : 0;
-    buf_consume(&x->in, (size_t)(end + 4 - (const char *)x->in.p));
-    x->missing -= (int64_t)x->in.n;
-    return 0;
+    return begin_body(x, end, e);
 }
 
 static void exchange_end(struct exchange *x)
@@ -207,11 +324,7 @@ int http_download(const struct http_ask *how, struct bytes json,
     int rc = exchange_begin(&x, how, "application/json", json, e);
 
     while (rc == 0 && (rc = receive(&x, e)) == 1)
-        rc = x.status < 400 ? take(arg, &x.in, e) : 0;
-    if (rc == 0 && x.missing > 0)
-        rc = err_set(e, LEAT_ECLOSED,
-                     "the response of %s%s broke off %lld bytes before its end: try again",
-                     x.scheme, how->authority, (long long)x.missing);
+        rc = x.status < 400 && x.in.n > 0 ? take(arg, &x.in, e) : 0;
     if (rc == 0 && x.status >= 400)
         rc = refused(&x, e);
     if (rc == 0)
@@ -272,7 +385,7 @@ int http_follow(const struct http_ask *how, struct bytes json,
     }
     while (rc >= 0 && deliver(&x, on, arg)) {
         rc = receive(&x, e);
-        if (rc == 0)
+        if (rc == 0 || rc == LEAT_ECLOSED)
             rc = err_set(e, LEAT_ECLOSED, "%s%s has closed the stream", x.scheme, how->authority);
     }
     exchange_end(&x);

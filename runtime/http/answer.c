@@ -3,10 +3,12 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/record/json_put.h"
 
-// The last row stands for every other status.
+// The first row of a status is its default, and the last row stands for every other status.
 static const struct problem_kind {
     int status;
     const char *code, *title;
@@ -23,6 +25,7 @@ static const struct problem_kind {
     {415, "content-type", "The Content-Type is not accepted"},
     {421, "host", "The Host is not known"},
     {422, "key_reused", "The idempotency key belongs to another command"},
+    {422, "timeout", "The time limit was exceeded"},
     {429, "quota", "The quota is used up"},
     {501, "unsupported", "The server does not support this"},
     {503, "unavailable", "The service is unavailable"},
@@ -63,6 +66,9 @@ void http_answer_problem(struct http_answer *a, int status, const char *code, co
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
     while (kind->status != 0 && kind->status != status)
+        kind++;
+    if (code != NULL && kind->status != 0 && kind[1].status == status &&
+        strcmp(kind[1].code, code) == 0)
         kind++;
     if (code == NULL)
         code = kind->code;
@@ -110,5 +116,11 @@ static int status_of(int code)
 
 void http_answer_failed(struct http_answer *a, const struct err *e)
 {
-    http_answer_problem(a, status_of(e->code), e->code == LEAT_ESQL ? "sql" : NULL, "%s", e->text);
+    const char *code = e->code == LEAT_ESQL ? "sql" : NULL;
+
+    // Browsers repeat a request after 408, and many proxies and libraries after a 5xx.
+    if (e->code == LEAT_ETIMEDOUT && e->tag == ERR_TAG_TOO_SLOW)
+        http_answer_problem(a, 422, "timeout", "%s", e->text);
+    else
+        http_answer_problem(a, status_of(e->code), code, "%s", e->text);
 }

@@ -31,7 +31,8 @@ void http_answer_header(struct http_answer *a, const char *name, const char *fmt
 void http_answer_problem(struct http_answer *a, int status, const char *code, const char *fmt, ...)
     LEAT_PRINTF(4, 5);
 // The problem for an error: 400 for a mistake of the caller, 404 for LEAT_ENOTFOUND, 408 for
-// LEAT_ETIMEDOUT, 409 for LEAT_EEXISTS, 413 for LEAT_ETOOBIG, 501 for LEAT_EUNSUPPORTED, else 503.
+// LEAT_ETIMEDOUT or 422 with ERR_TAG_TOO_SLOW, 409 for LEAT_EEXISTS, 413 for LEAT_ETOOBIG, 501 for
+// LEAT_EUNSUPPORTED, else 503.
 void http_answer_failed(struct http_answer *a, const struct err *e);
 
 #endif

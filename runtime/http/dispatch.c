@@ -169,7 +169,7 @@ static bool begins_replicated_paging(const struct http_call *c, const struct htt
 static bool resolve_shard(struct http_call *c, const struct http_path *p)
 {
     c->confirmed = begins_replicated_paging(c, p);
-    return http_call_take_confirmed(c, p->query) &&
+    return call_take_spreadsheet(c, p->query) && http_call_take_confirmed(c, p->query) &&
            shard_route_query(c, p->job, p->query, p->query->merge != NULL);
 }
 
@@ -300,7 +300,7 @@ bool dispatch_inline(struct request *r)
         q.deadline_ms = INLINE_MS;
         r->stats = p.stats;
         run_timed(c, &p, &q);
-        answered = c->answer.status != MHD_HTTP_REQUEST_TIMEOUT;
+        answered = !r->needs_worker;
     }
     http_job_release(p.job);
     return answered;

@@ -157,7 +157,8 @@ struct request {
     struct http_stream *stream;
     struct MHD_Response *response;
 
-    bool is_export; // the handler runs on WORKERS_EXPORTS (export_queue.h)
+    bool needs_worker; // the query has timed out or is an export, so it cannot run inline
+    bool is_export;    // the handler runs on WORKERS_EXPORTS (export_queue.h)
     enum { TURN_NONE, TURN_OF_RESULTS, TURN_OF_PARTS } export_turn;
     struct link in_exports;
 
@@ -285,6 +286,8 @@ bool call_prepare(struct http_call *c, const struct route_match *m);
 // Removes a parameter from the call and returns its text, unless the named query `q`, which may be
 // NULL, declares it. A second occurrence stays, and is then reported as unknown.
 struct bytes call_take_arg(struct http_call *c, const struct plan_query *q, const char *name);
+// Takes ?spreadsheet=, which selects HTTP_SPREADSHEET. Returns false after an error response.
+bool call_take_spreadsheet(struct http_call *c, const struct plan_query *q);
 // Visits the parameters of the query string, including those that have been taken.
 void call_each_parameter(struct http_call *c, MHD_KeyValueIteratorN visit, void *arg);
 bool route_has_field(const struct http_route *r, const char *name); // as a parameter or body field

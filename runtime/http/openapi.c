@@ -62,15 +62,20 @@ static void put_field_schema(struct buf *out, const char *name, const struct htt
     put(out, "}");
 }
 
+static void put_parameter(struct buf *out, const struct http_field *f)
+{
+    open_parameter(out, bytes_str(f->name), false, f->need == HTTP_REQUIRED);
+    put_field_schema(out, "schema", f);
+    put(out, "}");
+}
+
 static void put_confirmed_parameter(struct buf *out)
 {
     static const struct http_field field = {
         "confirmed", HTTP_BOOL, "with a replicated job, wait until no takeover can undo the result",
         HTTP_OPTIONAL};
 
-    open_parameter(out, bytes_str(field.name), false, false);
-    put_field_schema(out, "schema", &field);
-    put(out, "}");
+    put_parameter(out, &field);
 }
 
 // Returns whether ?confirmed=1 changes a route's behaviour. Actions always wait for confirmation.
@@ -92,11 +97,8 @@ static void put_route_parameters(struct buf *out, const struct http_route *r)
         put(out, "'schema':{'type':'string'}}");
     }
     http_route_params(r, fields);
-    for (const struct http_field *f = fields; f->name != NULL; f++) {
-        open_parameter(out, bytes_str(f->name), false, f->need == HTTP_REQUIRED);
-        put_field_schema(out, "schema", f);
-        put(out, "}");
-    }
+    for (const struct http_field *f = fields; f->name != NULL; f++)
+        put_parameter(out, f);
     if (takes_confirmed(r))
         put_confirmed_parameter(out);
     put(out, "]");
@@ -238,7 +240,7 @@ static bool declares(const struct plan_query *q, const char *param)
 }
 
 static void put_query_parameters(struct buf *out, const struct http_job *j,
-                                 const struct plan_query *q, const char *pattern)
+                                 const struct plan_query *q, const char *pattern, bool is_csv)
 {
     struct route_match m = params_of(pattern);
 
@@ -260,6 +262,8 @@ static void put_query_parameters(struct buf *out, const struct http_job *j,
     if (q->page != NULL && !declares(q, "after"))
         put(out, "{'name':'after','in':'query','schema':{'type':'string'},"
                  "'description':'the Leat-Next header of the previous page'}");
+    if (is_csv && !declares(q, "spreadsheet"))
+        put_parameter(out, &(struct http_field)SPREADSHEET_PARAM);
     if (!declares(q, "confirmed"))
         put_confirmed_parameter(out);
     if (http_job_shard(j).count > 1)
@@ -314,7 +318,7 @@ static void put_query_form(struct http_call *c, const struct http_job *j,
     json_put_textf(out, "summary", "Query %s of job %s.", q->name, j->name);
     if (!c->caller->open)
         put(out, "'security':[{'token':[]}]");
-    put_query_parameters(out, j, q, form->pattern);
+    put_query_parameters(out, j, q, form->pattern, strcmp(form->type, "text/csv") == 0);
     put(out, "'responses':{'200':{'description':'OK','headers':{");
     if (http_job_shard(j).count > 1 && q->merge != NULL)
         put_as_text(out, "Leat-Missing");

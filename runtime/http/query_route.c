@@ -93,8 +93,7 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
     return await_position(c, j, true);
 }
 
-enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies
-enum { NAMES_BYTES_MAX = 2000 };
+enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would displace other headers
 
 static void tell_types(struct http_call *c, const struct query_answer *rows)
 {
@@ -122,7 +121,7 @@ static void tell_system_columns(struct http_call *c, const struct query_answer *
         http_escape(bytes_str(rows->own[k] != NULL ? rows->own[k] : ""), &names);
         buf_append_byte(&names, ';');
     }
-    if (names.n > rows->n_columns && names.n <= NAMES_BYTES_MAX)
+    if (names.n > rows->n_columns)
         http_answer_header(&c->answer, "Leat-System-Columns", "%s", buf_cstr(&names));
     buf_deinit(&names);
 }
@@ -136,7 +135,7 @@ static void tell_columns(struct http_call *c, const struct query_answer *rows)
         buf_append_str(&names, k > 0 ? ";" : "");
         http_escape(rows->columns[k], &names);
     }
-    if (names.n > 0 && names.n <= NAMES_BYTES_MAX)
+    if (names.n > 0)
         http_answer_header(&c->answer, "Leat-Columns", "%s", buf_cstr(&names));
     buf_deinit(&names);
 }
@@ -193,7 +192,7 @@ int query_route_put_rows(struct http_call *c, struct query_answer rows, bool one
 {
     if (asks_for_text(c))
         rows.json = NULL;
-    if (c->format != HTTP_CSV && c->format != HTTP_NDJSON)
+    if (!http_format_is_csv(c->format) && c->format != HTTP_NDJSON)
         return query_answer_json(&rows, one, &c->answer.body, e);
     c->answer.type = http_format_type(c->format);
     if (one)
@@ -286,6 +285,7 @@ void query_route_answer(struct http_call *c, struct http_job *j, const struct qu
         c->answer.type = SHARD_PART_TYPE;
     int rc = export_respond(c, &source.base, q, &e);
     j->give_back(j, r);
+    request_of(c)->needs_worker |= rc == LEAT_ETIMEDOUT;
     if (rc != 0)
         query_route_failed(c, j, q->named, &e);
 }

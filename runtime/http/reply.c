@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Builds the HTTP response with its headers. All headers must fit into the connection's memory, or
-// libmicrohttpd sends nothing, so the length of each is limited where it is set.
+// Builds the HTTP response with its headers. These share a budget of 4 KiB, nginx's default
+// proxy_buffer_size, beyond which it responds with 502. Optional headers are sent only while they
+// fit. If the others alone exceed the budget, as a very long cursor does, a proxy needs a larger
+// buffer anyway, and the budget is 16 KiB.
 //
 // The ETag is a hash of the body, unless the handler has chosen one. A client that sends it in
 // If-None-Match gets 304 while the rows are unchanged, even if the job has advanced; Leat-Position
@@ -11,7 +13,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/base/failpoint.h"
 #include "runtime/http/http_internal.h"
+
+// The reserve is for the status line and the headers of add_headers and libmicrohttpd, which take
+// up to 300 bytes, and for those of CORS and caches.
+enum { HEAD_BYTES_MAX = 4096, LARGE_HEAD_BYTES_MAX = 16384, HEAD_BYTES_RESERVED = 800 };
 
 // Returns whether If-None-Match is "*" or lists the tag, with or without W/.
 static bool etag_matches(const struct request *r, const char *tag)
@@ -79,6 +86,38 @@ static const char *find_header(const struct http_answer *a, const char *wanted)
     return NULL;
 }
 
+// Removes the optional headers that exceed the budget.
+static void fit_headers(struct http_answer *a)
+{
+    static const char *const by_priority[] = {"Leat-Types", "Leat-Columns", "Leat-Remark",
+                                              "Leat-System-Columns", "Link"};
+    size_t used = HEAD_BYTES_RESERVED + a->headers.n, sizes[ARRAY_LEN(by_priority)];
+
+    for (size_t i = 0; i < a->headers.n; i++)
+        used += a->headers.p[i] == 0; // each NUL is sent as two bytes: ": " or a line end
+    if (used <= HEAD_BYTES_MAX || fail_switch("headers_without_budget"))
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(by_priority); i++) {
+        const char *value = find_header(a, by_priority[i]);
+
+        sizes[i] = value != NULL ? strlen(by_priority[i]) + strlen(value) + 4 : 0;
+        used -= sizes[i];
+    }
+    size_t budget = used <= HEAD_BYTES_MAX ? HEAD_BYTES_MAX : LARGE_HEAD_BYTES_MAX;
+
+    for (size_t i = 0; i < ARRAY_LEN(by_priority); i++) {
+        if (sizes[i] == 0 || used + sizes[i] <= budget) {
+            used += sizes[i];
+            continue;
+        }
+        const char *name = find_header(a, by_priority[i]) - strlen(by_priority[i]) - 1;
+        size_t at = (size_t)(name - (const char *)a->headers.p), n = sizes[i] - 2;
+
+        a->headers.n -= n;
+        memmove(a->headers.p + at, a->headers.p + at + n, a->headers.n - at);
+    }
+}
+
 void reply_refuse_ranges(struct http_call *c)
 {
     if (find_header(&c->answer, "Accept-Ranges") == NULL)
@@ -132,6 +171,7 @@ void reply_build(struct request *r)
             buf_clear(&a->body);
         }
     }
+    fit_headers(a);
     if (r->origin != NULL)
         http_answer_header(a, "Content-Type", "%s", a->problem ? problem_type(r) : a->type);
     else

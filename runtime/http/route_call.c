@@ -241,7 +241,8 @@ void http_route_params(const struct http_route *r, struct http_field out[HTTP_PA
     static const struct http_field paging[] = {
         {"limit", HTTP_INT, "the maximum number of items: 1 to 1000, by default 100",
          HTTP_OPTIONAL},
-        {"after", HTTP_TEXT, "the `next` of the previous page", HTTP_OPTIONAL}};
+        {"after", HTTP_TEXT, "the `next` of the previous page", HTTP_OPTIONAL},
+        SPREADSHEET_PARAM};
     size_t n = 0;
 
     for (; r->params[n].name != NULL; n++)
@@ -355,6 +356,17 @@ struct bytes call_take_arg(struct http_call *c, const struct plan_query *q, cons
     return BYTES_NULL;
 }
 
+bool call_take_spreadsheet(struct http_call *c, const struct plan_query *q)
+{
+    static const struct http_field field = SPREADSHEET_PARAM;
+    struct bytes text = call_take_arg(c, q, field.name);
+    struct value v = bytes_is_null(text) ? value_bool(false) : arg_value(text, HTTP_BOOL);
+
+    if (v.type == VALUE_BOOL && v.b)
+        c->format = HTTP_SPREADSHEET;
+    return check_value(c, &in_query, &field, v);
+}
+
 void call_each_parameter(struct http_call *c, MHD_KeyValueIteratorN visit, void *arg)
 {
     struct request *r = request_of(c);
@@ -385,5 +397,6 @@ bool call_prepare(struct http_call *c, const struct route_match *m)
     call_each_parameter(c, collect_arg, c);
     if (c->answer.problem || c->route == NULL || is_lenient(c->route))
         return !c->answer.problem;
-    return http_call_take_confirmed(c, NULL) && check_params(c, m->n) && check_body(c);
+    return http_call_take_confirmed(c, NULL) && check_params(c, m->n) &&
+           call_take_spreadsheet(c, NULL) && check_body(c);
 }

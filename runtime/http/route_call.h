@@ -23,7 +23,7 @@
 #include "runtime/http/caller.h"
 #include "runtime/record/value.h"
 
-enum { HTTP_FIELDS_MAX = 18, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 3, HTTP_ARGS_MAX = 64 };
+enum { HTTP_FIELDS_MAX = 18, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 4, HTTP_ARGS_MAX = 64 };
 
 enum http_type { HTTP_TEXT, HTTP_INT, HTTP_NUMBER, HTTP_BOOL, HTTP_OBJECT, HTTP_ARRAY, HTTP_ANY };
 enum http_need { HTTP_OPTIONAL, HTTP_REQUIRED };
@@ -63,8 +63,8 @@ struct http_route {
     const char *events; // the route's Server-Sent Event names, e.g. "status, problem", or NULL
     int other_status;   // a success status besides 200, such as 202; 0: none
     // A paginated list: the response is {"items": […], "next": …}. The route implicitly takes
-    // `limit` and `after`, and the server converts the items to NDJSON or CSV if Accept requests
-    // that.
+    // `limit`, `after` and `spreadsheet`, and the server converts the items to NDJSON or CSV on
+    // request.
     bool list;
     bool raw_body; // the handler parses the body (c->raw); `members` is only documentation
     bool uploads;  // the body may also be NDJSON or CSV, which the handler reads from c->raw
@@ -91,7 +91,12 @@ struct http_route {
 // Lists the route's query parameters, including `shard` and pagination, ended by a NULL name.
 void http_route_params(const struct http_route *r, struct http_field out[HTTP_PARAMS_MAX]);
 
-enum http_format { HTTP_JSON, HTTP_NDJSON, HTTP_CSV, HTTP_EVENTS };
+// HTTP_SPREADSHEET is CSV as `leat query --spreadsheet` prints it. SPREADSHEET_PARAM selects it.
+enum http_format { HTTP_JSON, HTTP_NDJSON, HTTP_CSV, HTTP_EVENTS, HTTP_SPREADSHEET };
+
+#define SPREADSHEET_PARAM                                                                          \
+    {"spreadsheet", HTTP_BOOL,                                                                     \
+     "return CSV in which text such as =1+1 or 0150 stays text in a spreadsheet", HTTP_OPTIONAL}
 
 struct http_call {
     struct http_server *server;

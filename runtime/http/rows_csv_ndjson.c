@@ -19,7 +19,7 @@ const char *http_format_type(enum http_format f)
                                         [HTTP_CSV] = "text/csv; charset=utf-8",
                                         [HTTP_EVENTS] = "text/event-stream"};
 
-    return types[f];
+    return types[f == HTTP_SPREADSHEET ? HTTP_CSV : f];
 }
 
 // Among types with the same q value, the first wins.
@@ -65,12 +65,30 @@ static void end_cell(const struct value *v, bool quotes_null, size_t i, size_t n
     buf_append_byte(out, i + 1 < n ? ',' : '\n');
 }
 
-void http_rows_heading(const struct bytes *columns, size_t n, struct buf *out)
+// Writes cell `i` of `n` for a spreadsheet, where only a row that would be blank needs more quotes.
+static void write_sheet_cell(const struct buf *text, size_t i, size_t n, struct buf *out)
 {
+    csv_put_cell(out, buf_bytes(text), n == 1 && text->n == 0);
+    buf_append_byte(out, i + 1 < n ? ',' : '\n');
+}
+
+void http_rows_heading(enum http_format f, const struct bytes *columns, size_t n, struct buf *out)
+{
+    struct buf text = BUF_EMPTY;
+
+    buf_append_str(out, f == HTTP_SPREADSHEET ? SPREADSHEET_MARK : "");
     for (size_t i = 0; i < n; i++) {
-        write_cell(columns[i], out);
-        buf_append_byte(out, i + 1 < n ? ',' : '\n');
+        if (f == HTTP_SPREADSHEET) {
+            buf_clear(&text);
+            buf_append_str(&text, spreadsheet_is_formula(columns[i]) ? "'" : "");
+            buf_append_bytes(&text, columns[i]);
+            write_sheet_cell(&text, i, n, out);
+        } else {
+            write_cell(columns[i], out);
+            buf_append_byte(out, i + 1 < n ? ',' : '\n');
+        }
     }
+    buf_deinit(&text);
 }
 
 // Appends an ASCII string that needs no quotes, in one pass. Returns false for any other string.
@@ -119,12 +137,17 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
 
     if (f == HTTP_NDJSON)
         return query_answer_ndjson(rows, out, e);
-    if (f != HTTP_CSV)
+    if (!http_format_is_csv(f))
         return query_answer_json(rows, false, out, e);
     if (rows->n_before == 0)
-        http_rows_heading(rows->columns, rows->n_columns, out);
+        http_rows_heading(f, rows->columns, rows->n_columns, out);
     for (size_t i = 0; i < rows->n_rows && rc == 0; i++) {
         for (size_t k = 0; k < rows->n_columns && rc == 0; k++) {
+            if (f == HTTP_SPREADSHEET) {
+                spreadsheet_text_set(cell++, rows->types[k], &text);
+                write_sheet_cell(&text, k, rows->n_columns, out);
+                continue;
+            }
             rc = write_value(cell, &text, out, e);
             end_cell(cell++, quotes_nulls(rows), k, rows->n_columns, out);
         }
@@ -135,31 +158,42 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
 
 bool http_rows_lose_null(enum http_format f, const struct query_answer *rows)
 {
-    for (size_t i = 0; f == HTTP_CSV && quotes_nulls(rows) && i < rows->n_rows; i++)
+    for (size_t i = 0; http_format_is_csv(f) && quotes_nulls(rows) && i < rows->n_rows; i++)
         if (value_is_nil(&rows->cells[i]))
             return true;
     return false;
 }
 
-static int write_csv(const struct value *row, const struct bytes *columns, size_t n,
-                     struct arena *a, struct buf *out, struct err *e)
+static int write_csv(enum http_format f, const struct value *row, const struct bytes *columns,
+                     size_t n, struct buf *out, struct err *e)
 {
-    struct value *cells = arena_zalloc(a, (n + 1) * sizeof *cells), v;
+    struct arena a = {0};
+    struct value *cells = arena_zalloc(&a, (n + 1) * sizeof *cells), v;
     struct buf text = BUF_EMPTY;
     struct value_iter it;
     struct bytes name;
     int rc;
 
-    value_iter_init(&it, row, a);
+    value_iter_init(&it, row, &a);
     while ((rc = value_iter_token(&it, &name, &v, e)) == 1)
         for (size_t i = 0; i < n; i++)
             if (bytes_eq(name, columns[i]))
                 cells[i] = v;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        rc = write_value(&cells[i], &text, out, e);
-        end_cell(&cells[i], n == 1, i, n, out);
+        int64_t integer;
+
+        if (f == HTTP_CSV) {
+            rc = write_value(&cells[i], &text, out, e);
+            end_cell(&cells[i], n == 1, i, n, out);
+            continue;
+        }
+        if (cells[i].type == VALUE_LAZY && number_parse_int(cells[i].s, &integer) == 0)
+            cells[i] = value_int(integer); // a long one needs protection
+        spreadsheet_text_set(&cells[i], "any", &text);
+        write_sheet_cell(&text, i, n, out);
     }
     buf_deinit(&text);
+    arena_deinit(&a);
     return rc;
 }
 
@@ -186,8 +220,8 @@ int http_rows_write(enum http_format f, struct bytes array, const struct bytes *
     while (rc >= 0 && (rc = value_iter_next(&it, &name, &row, e)) == 1) {
         if (row.type != VALUE_DOC_OBJECT)
             rc = err_set(e, LEAT_ETYPE, "a row must be an object");
-        else if (f == HTTP_CSV)
-            rc = write_csv(&row, columns, n, &a, out, e);
+        else if (http_format_is_csv(f))
+            rc = write_csv(f, &row, columns, n, out, e);
         else
             write_line(row.s, out);
     }
@@ -233,8 +267,8 @@ static int list_write(struct http_call *c, struct bytes json, struct err *e)
         return err_set(e, LEAT_EINVAL, "this response is not a list: request application/json");
     if (next.type == VALUE_TEXT)
         http_cursor_header(c, next.s);
-    size_t n = c->format == HTTP_CSV ? find_columns(&items, &c->arena, columns) : 0;
-    http_rows_heading(columns, n, &c->answer.body);
+    size_t n = http_format_is_csv(c->format) ? find_columns(&items, &c->arena, columns) : 0;
+    http_rows_heading(c->format, columns, n, &c->answer.body);
     return http_rows_write(c->format, items.s, columns, n, &c->answer.body, e);
 }
 
@@ -243,7 +277,7 @@ void http_rows_of_list(struct http_call *c)
     struct buf json = c->answer.body;
     struct err e;
 
-    if (c->format != HTTP_NDJSON && c->format != HTTP_CSV)
+    if (c->format != HTTP_NDJSON && !http_format_is_csv(c->format))
         return;
     c->answer.body = BUF_EMPTY;
     c->answer.type = http_format_type(c->format);

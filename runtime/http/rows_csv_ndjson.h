@@ -11,7 +11,13 @@ const char *http_format_type(enum http_format f);
 // Returns the format that an Accept header prefers; JSON if it is NULL or names no supported type.
 enum http_format http_format_accepted(const char *accept);
 
-void http_rows_heading(const struct bytes *columns, size_t n, struct buf *out);
+static inline bool http_format_is_csv(enum http_format f)
+{
+    return f == HTTP_CSV || f == HTTP_SPREADSHEET;
+}
+
+// Appends the beginning of a CSV file.
+void http_rows_heading(enum http_format f, const struct bytes *columns, size_t n, struct buf *out);
 // Appends one line for each object of `array`, which is JSON text. CSV has a cell for each of
 // `columns`: empty for null, "" for an empty string, JSON for objects and arrays.
 int http_rows_write(enum http_format f, struct bytes array, const struct bytes *columns, size_t n,

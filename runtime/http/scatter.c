@@ -360,13 +360,17 @@ const char *scatter_leg_error(struct http_call *c, const struct scatter_leg *leg
     return arena_printf(&c->arena, "responds: %s", problem_field(c, leg, "error", "an error"));
 }
 
+bool scatter_leg_has_code(struct http_call *c, const struct scatter_leg *leg, const char *code)
+{
+    return leg->status >= 400 && strcmp(problem_field(c, leg, "code", ""), code) == 0;
+}
+
 bool scatter_respond_if_unknown(struct http_call *c, const struct scatter *s)
 {
     for (size_t i = 0; i < s->n_legs && s->changes; i++) {
         const struct scatter_leg *leg = &s->legs[i];
 
-        if (!leg->unanswered && (leg->status != 503 ||
-                                 strcmp(problem_field(c, leg, "code", ""), "outcome-unknown") != 0))
+        if (!leg->unanswered && !scatter_leg_has_code(c, leg, "outcome-unknown"))
             continue;
         http_answer_problem(&c->answer, 503, "outcome-unknown",
                             "the outcome is unknown, because shard %d of job %s %s; other shards "

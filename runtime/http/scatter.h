@@ -51,6 +51,8 @@ const char *scatter_target(struct http_call *c, const char *job, int shard,
                            const char *const *except);
 // Returns why the leg has failed, such as "has no owner" or "responds: ...", or NULL for a 2xx.
 const char *scatter_leg_error(struct http_call *c, const struct scatter_leg *leg);
+// Tests whether the shard has responded with a problem that has this code.
+bool scatter_leg_has_code(struct http_call *c, const struct scatter_leg *leg, const char *code);
 // Responds with 503 "outcome-unknown" if the scatter changes something, and a shard may or may not
 // have carried out its request. Returns whether it has responded.
 bool scatter_respond_if_unknown(struct http_call *c, const struct scatter *s);

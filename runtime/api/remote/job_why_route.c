@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "runtime/api/route_helpers.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/base/trace.h"
@@ -18,6 +19,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/replay/event_list.h"
 #include "runtime/jobs/replay/row_lineage.h"
+#include "runtime/plan/editions/editions.h"
 
 enum { EVENT_BYTES_MAX = 32 << 20, CHECK_EVERY_MS = 100 };
 
@@ -145,6 +147,9 @@ static int trace_row(struct http_call *c, struct replays *r, struct hosted_job *
                   api_operator_name(c));
         replay_note_lag(&p, lag);
         rc = row_lineage_trace(&p, q, &c->answer.body, e);
+        if (rc == LEAT_ETIMEDOUT && plan_follows(p.file.plan, RULE_TIMEOUT_STATUS)) {
+            e->tag = ERR_TAG_TOO_SLOW;
+        }
     }
     replay_close(&p);
     return rc;

@@ -11,9 +11,6 @@
 //
 // System tables such as _leat_late have no declared types. In table output their time columns are
 // shown as times, and their stored records as text.
-//
-// A spreadsheet evaluates a cell that starts with = + - @, and converts whatever looks like a
-// number: 0150 becomes 150, and 17 digits become 15. A leading apostrophe marks the cell as text.
 #include "runtime/cli/query/result_print.h"
 
 #include <math.h>
@@ -36,28 +33,13 @@ static bool has_type(const struct query_answer *a, size_t column, const char *ty
     return strncmp(a->types[column], type, strlen(type)) == 0;
 }
 
-// A string with escapes and most numbers in a JSON cell are still tokens.
-static bool is_string(const struct value *cell)
-{
-    return cell->type == VALUE_TEXT || (cell->type == VALUE_LAZY && cell->s.p[0] == '"');
-}
-
 static bool is_number(const struct query_answer *a, size_t i)
 {
     const struct value *cell = &a->cells[i];
 
     return cell->type == VALUE_INT || cell->type == VALUE_FLOAT ||
-           (cell->type == VALUE_LAZY && !is_string(cell)) ||
+           (cell->type == VALUE_LAZY && !cell_is_string(cell)) ||
            (cell->type == VALUE_TEXT && has_type(a, i % a->n_columns, "decimal"));
-}
-
-static void cell_text(const struct value *cell, struct buf *out)
-{
-    buf_clear(out);
-    if (cell->type == VALUE_FLOAT && !isfinite(cell->f))
-        buf_append_str(out, cell->f > 0 ? "inf" : "-inf");
-    else if (cell_text_append(cell, out, NULL) != 0 && out->n == 0)
-        buf_append_str(out, "?");
 }
 
 // --- table ---
@@ -79,13 +61,13 @@ static void table_text(const struct value *cell, bool terminal, struct buf *out)
     if (cell->type == VALUE_FLOAT && terminal) {
         struct value rounded = value_float(round_for_display(cell->f));
 
-        cell_text(&rounded, out);
+        cell_text_set(&rounded, out);
     } else if (cell->type == VALUE_BYTES) {
         buf_append_str(out, "x'");
         hex_append(cell->s, out);
         buf_append_byte(out, '\'');
     } else {
-        cell_text(cell, out);
+        cell_text_set(cell, out);
     }
 }
 
@@ -142,108 +124,6 @@ static void add_display_cell(struct table_print *t, const struct query_answer *a
         table_print_whole(t);
 }
 
-// --- spreadsheets ---
-
-static bool is_formula(struct bytes text)
-{
-    static const char *const wide[] = {"＝", "＋", "－", "＠"}; // the Unicode full-width forms
-
-    if (text.n == 0)
-        return false;
-    for (size_t i = 0; i < ARRAY_LEN(wide); i++)
-        if (bytes_starts(text, bytes_str(wide[i])))
-            return true;
-    return strchr("=+-@\t\r'", text.p[0]) != NULL;
-}
-
-// Returns whether a word can be part of a date, time or number: "5 mar", "2:30 PM", 12E4. Months
-// are matched by their first three letters, in Western European languages.
-static bool is_date_word(struct bytes word, bool after_space)
-{
-    static const char months[] = "jan feb mar apr may jun jul aug sep oct nov dec mai mrz okt dez "
-                                 "mei fev avr jui aou ene abr ago dic gen mag giu lug set ott maj ";
-    char begin[5] = "    ";
-
-    for (size_t i = 0; i < word.n && i < 3; i++)
-        begin[i] = (char)(word.p[i] | 0x20);
-    if (word.n >= 3)
-        return word.n <= 9 && strstr(months, begin) != NULL;
-    if (word.n == 2)
-        return begin[1] == 'm' && (begin[0] == 'a' || begin[0] == 'p');
-    return begin[0] == 'e' || (after_space && (begin[0] == 'a' || begin[0] == 'p'));
-}
-
-// Returns whether a spreadsheet may read the text as a number or date, like "0150" or "5 mar".
-static bool reads_as_number(struct bytes text)
-{
-    size_t digits = 0, words = 0, n;
-
-    for (size_t i = 0; i < text.n; i += n) {
-        uint8_t c = text.p[i];
-        n = 1;
-        if (c >= '0' && c <= '9') {
-            digits++;
-        } else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') {
-            while (i + n < text.n && (text.p[i + n] | 0x20) >= 'a' && (text.p[i + n] | 0x20) <= 'z')
-                n++;
-            if (words++ > 0 ||
-                !is_date_word(bytes_of(text.p + i, n), i > 0 && text.p[i - 1] == ' '))
-                return false;
-        } else if (bytes_starts(bytes_of(text.p + i, text.n - i), BYTES_LIT("€"))) {
-            n = 3;
-        } else if (bytes_starts(bytes_of(text.p + i, text.n - i), BYTES_LIT("£"))) {
-            n = 2;
-        } else if (c == 0 || strchr("., :/-+%$()'", c) == NULL) {
-            return false;
-        }
-    }
-    return digits > 0;
-}
-
-static bool would_be_converted(struct bytes text)
-{
-    int64_t day;
-
-    // A spreadsheet converts an ISO date without loss, so it needs no protection.
-    if (text.n == 0 || (text.n == 10 && datetime_parse(text, &day) == 0))
-        return false;
-    return is_formula(text) || reads_as_number(text) || bytes_eq_nocase(text, "true") ||
-           bytes_eq_nocase(text, "false");
-}
-
-static void put_apostrophe(struct buf *text)
-{
-    buf_append_byte(text, 0);
-    memmove(text->p + 1, text->p, text->n - 1);
-    text->p[0] = '\'';
-}
-
-// Adapts the text of cell `i` to a spreadsheet.
-static void sheet_text(const struct query_answer *a, size_t i, struct buf *text)
-{
-    bool typed = has_type(a, i % a->n_columns, "time") || has_type(a, i % a->n_columns, "decimal");
-    char date[DATETIME_TEXT_SIZE];
-    int64_t ms, i15 = 1000000000000000;
-
-    // Spreadsheets keep only 15 digits.
-    if (a->cells[i].type == VALUE_INT && (a->cells[i].i >= i15 || a->cells[i].i <= -i15))
-        put_apostrophe(text);
-    if (!is_string(&a->cells[i]) && a->cells[i].type != VALUE_BYTES)
-        return;
-    if (has_type(a, i % a->n_columns, "time") && datetime_parse(buf_bytes(text), &ms) == 0) {
-        int micros = datetime_nanos(buf_bytes(text)) / 1000;
-
-        datetime_format(ms, date);
-        date[10] = ' ';
-        buf_clear(text);
-        buf_append(text, date, ms % 1000 == 0 && micros == 0 ? 19 : 23);
-        if (micros != 0)
-            buf_printf(text, "%03d", micros);
-    } else if (!typed && would_be_converted(buf_bytes(text))) {
-        put_apostrophe(text);
-    }
-}
-
 // --- rows ---
 
 static struct table_print *table_of(const struct query_answer *a, bool spreadsheet)
@@ -252,8 +132,9 @@ static struct table_print *table_of(const struct query_answer *a, bool spreadshe
 
     const char **names = arena_alloc(&arena, (a->n_columns + 1) * sizeof *names);
     for (size_t k = 0; k < a->n_columns; k++)
-        names[k] = arena_printf(&arena, spreadsheet && is_formula(a->columns[k]) ? "'%.*s" : "%.*s",
-                                BYTES_FMT(a->columns[k]));
+        names[k] = arena_printf(
+            &arena, spreadsheet && spreadsheet_is_formula(a->columns[k]) ? "'%.*s" : "%.*s",
+            BYTES_FMT(a->columns[k]));
     struct table_print *t = table_print_new(names, a->n_columns);
     return t;
 }
@@ -269,9 +150,10 @@ static void add_cells(struct table_print *t, const struct query_answer *a,
         if (value_is_nil(&a->cells[i])) {
             table_print_null(t);
         } else if (style->format == TABLE_CSV || style->format == TABLE_TSV) {
-            cell_text(&a->cells[i], &text);
             if (form->spreadsheet)
-                sheet_text(a, i, &text);
+                spreadsheet_text_set(&a->cells[i], a->types[i % a->n_columns], &text);
+            else
+                cell_text_set(&a->cells[i], &text);
             table_print_cell(t, buf_bytes(&text), false);
         } else {
             add_display_cell(t, a, i, shorten, &text);
@@ -281,9 +163,8 @@ static void add_cells(struct table_print *t, const struct query_answer *a,
 
 static void flush_table(struct result_writer *w, struct buf *out)
 {
-    // Without a byte order mark, some spreadsheets do not read UTF-8.
     if (w->form.spreadsheet && !w->form.style.continued)
-        buf_append_str(out, "\xef\xbb\xbf");
+        buf_append_str(out, SPREADSHEET_MARK);
     w->form.style.is_data = true;
     table_print_append(w->table, &w->form.style, out);
     w->table = NULL;
@@ -397,7 +278,7 @@ static void draw(const struct query_answer *a, const struct point *points, size_
     for (size_t i = 0, step = 0; i < n; i++) {
         bool named = by < a->n_columns, timed = !bytes_is_null(points[i].time);
         if (named)
-            cell_text(&a->cells[points[i].row * a->n_columns + by], &name);
+            cell_text_set(&a->cells[points[i].row * a->n_columns + by], &name);
         step += i > 0 && !(named && timed && bytes_eq(points[i].time, points[i - 1].time));
         plot_add(plot, buf_bytes(&name), step, points[i].value);
     }

@@ -118,6 +118,7 @@ function named({ page, run }, q) {
     const address = addressOf("", q.page && { after: page.query.after });
     const all = { ...mapped(q.params, (p) => [p.name, p.required ? "" : p.fallback]), ...params };
     return { name: q.name, address, params: ready && params, spansShards, addressOf,
+        hasOwnSpreadsheet: q.params.some((p) => p.name === "spreadsheet"),
         edit: statementAddress(forEditing(q.sql, all), all),
         fields: form(run, q.params.map((p) => field(p.name, "p." + p.name, {
             value: typed(p), required: p.required, placeholder: p.fallback?.toString(),

@@ -3,7 +3,7 @@
 // Query results for the Data page: running a query once or live, counting its rows, and downloading
 // it. However large a result is, the page holds only its first rows.
 import { count, download, entries, firstRows, h, notice, plural, redraw, request, server, stream,
-    stringify } from "./common.js";
+    stringify, url } from "./common.js";
 
 // The server cuts a page at 16 MiB, so only an export reaches charsMax.
 export const SHOWN = { rowsMax: 1000, charsMax: 32 << 20 };
@@ -87,15 +87,17 @@ export function rowCounter(page) {
 // query to the disk.
 export async function save(kind, { address, body }, format) {
     const name = `${kind.name ?? "rows"}.${format}`;
+    const safe = format === "csv" && { spreadsheet: true };
     if (kind.addressOf) {
-        const href = kind.addressOf("." + format);
+        const href = kind.addressOf("." + format, !kind.hasOwnSpreadsheet && safe);
         return Object.assign(document.createElement("a"), { href, download: name }).click();
     }
     const sql = kind.next ? kind.sql.replace(/limit \d+(?=( offset \d+)?$)/, "limit -1") : kind.sql;
-    const { data, headers } = await request("POST", address,
+    const { data, headers } = await request("POST", url(address, safe),
         { ...body, sql, limit: DOWNLOAD_ROWS_MAX },
         { headers: { Accept: MEDIA_TYPES[format], "Content-Type": "application/json" } });
     const truncated = headers.has("Leat-Truncated");
-    download(truncated ? "truncated-" + name : name, data);
+    // The browser has dropped the byte order mark while decoding the text.
+    download(truncated ? "truncated-" + name : name, safe ? "\ufeff" + data : data);
     if (truncated) notice("Truncated. Use leat query --all for all rows.");
 }

@@ -25,8 +25,8 @@ static void enqueue(struct http_call *c)
 {
     if (request_of(c)->state == REQUEST_SUSPENDED)
         export_queue_enter(c);
-    else // dispatch_inline passes such a request to a worker
-        c->answer.status = MHD_HTTP_REQUEST_TIMEOUT;
+    else
+        request_of(c)->needs_worker = true;
 }
 
 bool export_defers(struct http_call *c, const struct query_request *q)

@@ -592,6 +592,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_RETRY_EXIT_CODE] = {"retry-exit-code", 5,
                               "`leat dlq retry` exits with 0 if a record fails again",
                               "it exits with 4", false, line_unknown},
+    [RULE_TIMEOUT_STATUS] = {"timeout-status", 5,
+                             "a statement that times out has status 408, which browsers repeat",
+                             "it has status 422", false, line_unknown},
     [RULE_CAPTURED_TIMES] =
         {"captured-times", 5,
          "a timestamp column of a from.table without a schema is a string, ordered as text",

@@ -18,6 +18,7 @@ from "in" :into(table "t" [[
   id text primary key, i integer, r real, d decimal(10,2), at time, b bool, s text, x blob, j json
 ]], {{ id = "$key", i = "i", r = "r", d = "d", at = "at", b = "b", s = "s", x = "x", j = "j" }})
 query "cells" {{ sql = "select * from t order by id", {merge} }}
+query "own" {{ params = {{ spreadsheet = "text" }}, sql = "select :spreadsheet as x" }}
 query "texts" {{ sql = "select id, cast(json_quote(s) as text) || ' ' as j from t order by id",
   json = {{ "j" }}, {merge} }}
 """
@@ -123,6 +124,49 @@ class Transports(unittest.TestCase):
         self.assertIn("'=1+1", texts(server.leat("query", "whole", "cells", "--spreadsheet").out))
         blob = server.leat("query", "whole", "select x'f80000' as x", "--spreadsheet").out
         self.assertEqual(blob.split()[1], "'+AAA")
+
+    def test_the_routes_of_queries_give_what_spreadsheet_prints(self) -> None:
+        want = server.leat("query", "whole", "cells", "--spreadsheet").out
+        for job in JOBS:
+            for path in "cells", "cells.csv":
+                got = server.get(f"/q/{job}/{path}?spreadsheet=true")
+                self.assertEqual((got.body, got.headers.get_content_type()), (want, "text/csv"))
+            body = {"sql": "select * from t", "merge": "select * from rows order by id"}
+            got = server.request("POST", f"/v1/jobs/{job}/sql?spreadsheet=1", body)
+            self.assertEqual(got.body, want)
+        many = "with recursive r(n) as (select 1 union all select n + 1 from r limit 40000) "
+        for sql in (
+                "select '' a, null b, ' x ' c, 1e999 d, 1234567890123456789 as \"=1\", x'f8' e",
+                "select null as a union all select ''", "select id from t where 0",
+                many + "select n, '=' || n as f from r"):
+            got = server.request("POST", "/v1/jobs/whole/sql?spreadsheet=true",
+                                 {"sql": sql, "rows": "all"})
+            printed = server.leat("query", "whole", sql, "--spreadsheet", "--all").out
+            self.assertTrue(got.body == printed, sql)
+
+    def test_the_parameter_spreadsheet_is_checked_and_described(self) -> None:
+        plain = server.get("/q/whole/cells.csv").body
+        self.assertEqual(server.get("/q/whole/cells.csv?spreadsheet=false").body, plain)
+        for target in "/q/whole/cells?spreadsheet=x", "/v1/topics?spreadsheet=x":
+            self.assertIn("true or false", server.get(target).json["error"])
+        self.assertEqual(server.get("/v1/live?spreadsheet=true").status, 400)
+        self.assertEqual(server.get("/q/whole/own.csv?spreadsheet=%3D1").body, "x\n=1\n")
+        for path, operations in server.get("/openapi.json").json["paths"].items():
+            for operation in operations.values():
+                content = operation["responses"].get("200", {}).get("content", {})
+                names = [p["name"] for p in operation.get("parameters", [])]
+                if "text/csv" in content or path.endswith("/sql"):
+                    self.assertEqual(names.count("spreadsheet"), 1, path)
+
+    def test_lists_and_downloads_protect_their_cells(self) -> None:
+        server.leat("topics", "create", "sheet")
+        server.produce("sheet", {"k": "=1+1"}, key="k")
+        for options in "", "&download=csv":
+            body = server.get(f"/v1/topics/sheet/records?spreadsheet=true{options}").body
+            self.assertEqual(body[0], "\ufeff")
+            self.assertEqual([r["key"] for r in csv.DictReader(io.StringIO(body[1:]))], ["'=1+1"])
+        parked = server.get("/v1/parked?job=sharded&spreadsheet=true").body
+        self.assertEqual([r["key"] for r in csv.DictReader(io.StringIO(parked[1:]))], ["parked"])
 
 
 if __name__ == "__main__":

@@ -43,7 +43,8 @@ class LargeResults(ConsoleTest):
             "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(file.parent)})
         self.browser.click(extension.upper())
         until("the download exists", lambda: file.exists() and file.read_text())
-        lines = file.read_text().splitlines()
+        lines = file.read_text("utf-8-sig").splitlines()
+        self.assertEqual(file.read_text().startswith("\ufeff"), extension == "csv")
         rows = csv.DictReader(lines) if extension == "csv" else map(json.loads, lines)
         self.assertEqual([int(row["id"]) for row in rows], list(ids))
 

@@ -235,8 +235,11 @@ class Data(ConsoleTest):
             b.click(name)
             file = directory / f"orders.{name.lower()}"
             text = until("the download exists", lambda f=file: f.exists() and f.read_text())
-            self.assertEqual([int(row["id"]) for row in read(text.splitlines())],
-                             [order["id"] for order in ORDERS])
+            self.assertEqual(text.startswith("\ufeff"), name == "CSV")
+            ids = [order["id"] for order in ORDERS]
+            if name == "CSV":  # a spreadsheet would round the long ones
+                ids = [f"'{i}" if abs(i) >= 10**15 else str(i) for i in ids]
+            self.assertEqual([row["id"] for row in read(text.lstrip("\ufeff").splitlines())], ids)
         filters = {"f.group": "null", "f.customer": "O'*", "f.price": "< 1", "f.paid": "true"}
         b.open(self.server, "jobs/shop/data?table=orders&sort=-id&" + urlencode(filters))
         self.expect_ids(ORDERS[::70])
