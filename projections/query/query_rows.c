@@ -32,7 +32,7 @@ static const char *own_column(struct db_stmt *s, int i, struct arena *a)
 {
     const char *table = db_column_table(s, i);
 
-    if (table == NULL || strncmp(table, "_leat_", 6) != 0)
+    if (table == NULL || strncmp(table, "_leat_", 6) != 0 || strcmp(table, "_leat_search") == 0)
         return NULL;
     return arena_strdup(a, db_column_origin(s, i));
 }

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "projections/tables/rows.h"
+#include "projections/search/search_query.h"
 
 static bool is_selected(const struct ddl *d, struct db_stmt *s, const struct column *c)
 {
@@ -33,7 +34,7 @@ const bool *query_tables_key(const struct ddl *d, struct db_stmt *s, struct aren
     bool *key = arena_zalloc(a, (size_t)(n + 1) * sizeof *key), any = false;
 
     for (int i = 0; i < n; i++) {
-        key[i] = is_of_whole_key(d, s, i);
+        key[i] = is_of_whole_key(d, s, i) || search_is_key(s, i);
         any = any || key[i];
     }
     return any ? key : NULL;

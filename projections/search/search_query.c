@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/search/search_query.h"
 
+#include <sqlite3.h>
 #include <string.h>
 #include <strings.h>
 
@@ -10,6 +11,7 @@
 enum { SEARCH_CALLS_MAX = 64 };
 
 struct search_expansion {
+    struct db *db;
     const struct ddl *ddl;
     const struct sql_table_use *next, *end; // the uses that have not been visited
     int n_calls;
@@ -17,15 +19,48 @@ struct search_expansion {
     struct buf sql;
 };
 
+// Returns the column of _leat_search that can replace `c`, or NULL. SQLite leaves an ORDER BY to a
+// virtual table only if all terms are its columns. They must compare as those of the table do.
+static const char *key_of_matches(struct db *db, const struct jobtable *t, const struct column *c)
+{
+    const struct jobtable *stored = t->search->stored;
+    const char *type = NULL, *collation = NULL;
+
+    if (stored->n_pk != 1 || stored->pk[0] != c - t->columns ||
+        sqlite3_table_column_metadata(db_handle(db), "main", t->name, c->name, &type, &collation,
+                                      NULL, NULL, NULL) != SQLITE_OK ||
+        type == NULL || strcasecmp(collation, "binary") != 0)
+        return NULL;
+    if (c->type == LOGICAL_TEXT && strcasecmp(type, "text") == 0)
+        return "k.leat_key_text";
+    return c->type == LOGICAL_INTEGER && strcasecmp(type, "integer") == 0 ? "k.leat_key_integer"
+                                                                          : NULL;
+}
+
+bool search_is_key(struct db_stmt *s, int i)
+{
+    const char *table = db_column_table(s, i);
+
+    return table != NULL && strcmp(table, "_leat_search") == 0 &&
+           strncmp(db_column_origin(s, i), "leat_key_", strlen("leat_key_")) == 0;
+}
+
 // Appends the table's columns, each followed by a comma. `rank` and `excerpt` always mean those of
-// the search, so that a page never takes a column's raw text for an escaped excerpt.
-static void append_table_columns(const struct jobtable *t, struct arena *a, struct buf *out)
+// the search, so that a page never takes a column's raw text for an escaped excerpt. `db` is NULL
+// in the model.
+static void append_table_columns(struct db *db, const struct jobtable *t, struct arena *a,
+                                 struct buf *out)
 {
     for (const struct column *c = t->columns; c < t->columns + t->n_columns; c++) {
         bool is_taken = strcasecmp(c->name, "rank") == 0 || strcasecmp(c->name, "excerpt") == 0;
         const char *name = is_taken ? arena_printf(a, "%s_%s", t->name, c->name) : c->name;
+        const char *key = db != NULL ? key_of_matches(db, t, c) : NULL;
 
-        if (strncmp(c->name, "_leat_", strlen("_leat_")) != 0)
+        if (strncmp(c->name, "_leat_", strlen("_leat_")) == 0)
+            continue;
+        if (key != NULL)
+            buf_printf(out, "%s AS %s, ", key, db_quoted(name, a));
+        else
             buf_printf(out, "t.%s AS %s, ", db_quoted(c->name, a), db_quoted(name, a));
     }
 }
@@ -37,7 +72,7 @@ const char *search_model(const struct jobtable *t, struct arena *a)
     struct buf sql = BUF_EMPTY;
 
     buf_append_str(&sql, "SELECT ");
-    append_table_columns(t, a, &sql);
+    append_table_columns(NULL, t, a, &sql);
     buf_printf(&sql,
                "CAST(cume_dist() OVER () AS REAL) AS rank, hex(cume_dist() OVER ()) AS excerpt"
                " FROM main.%s AS t",
@@ -89,8 +124,8 @@ static int expand_search_call(struct search_expansion *x, const struct sql_table
     const struct jobtable *t = ddl_readable(x->ddl, call->name);
 
     buf_append_str(&x->sql, "(SELECT ");
-    append_table_columns(t, a, &x->sql);
-    buf_append_str(&x->sql, "k._leat_rank + 0.0 AS rank, _leat_excerpt(k._leat_text");
+    append_table_columns(x->db, t, a, &x->sql);
+    buf_append_str(&x->sql, "k.rank, _leat_excerpt(k._leat_text");
     for (int i = 0; i < t->search->n_columns; i++)
         buf_printf(&x->sql, ", t.%s", db_quoted(t->columns[t->search->columns[i]].name, a));
     buf_printf(&x->sql, ") AS excerpt FROM (SELECT *, _leat_text FROM _leat_search('%s', ",
@@ -123,7 +158,7 @@ static int expand_searches(struct search_expansion *x, struct bytes sql, struct 
 int search_prepare(struct db *db, const struct ddl *d, struct bytes sql, struct db_stmt **out,
                    struct err *e)
 {
-    struct search_expansion x = {.ddl = d};
+    struct search_expansion x = {.db = db, .ddl = d};
     struct sql_tables tables = sql_outline(sql, &x.arena).tables;
 
     *out = NULL;

@@ -5,11 +5,10 @@
 //
 //   search('articles', :q) s
 //
-//   (SELECT t.slug, t.body, k._leat_rank AS rank, _leat_excerpt(k._leat_text, t.body) AS excerpt
+//   (SELECT t.slug, t.body, k.rank, _leat_excerpt(k._leat_text, t.body) AS excerpt
 //      FROM _leat_search('articles', :q) AS k CROSS JOIN articles AS t ON t.slug = k.k0) AS s
 //
-// SQLite flattens the subquery, so a rank or an excerpt that nothing uses is not computed. With
-// ORDER BY and LIMIT, only a row that enters the top N so far gets an excerpt.
+// SQLite flattens the subquery, so a rank or an excerpt that nothing uses is not computed.
 //
 // Everything else sees the SQL with the call in it. The outline lists it as a read of the table
 // (sql_outline.h), and the type checker reads it as the select of search_model.
@@ -32,6 +31,9 @@ enum { SEARCH_KEY_COLUMNS_MAX = 32 };
 // Expands the calls of search(), and prepares the result like db_prepare_bytes.
 int search_prepare(struct db *db, const struct ddl *d, struct bytes sql, struct db_stmt **out,
                    struct err *e) LEAT_CHECKED;
+
+// Tests whether a result column is a whole primary key that search() takes from the index.
+bool search_is_key(struct db_stmt *s, int i);
 
 // Returns a select with the columns, types and keys of search() on `t`, for analysis only.
 const char *search_model(const struct jobtable *t, struct arena *a);

@@ -117,6 +117,15 @@ static int add_typed_word(void *ctx, int flags, const char *folded, int n, int s
     return w->n < TYPED_WORDS_MAX ? SQLITE_OK : SQLITE_DONE;
 }
 
+// FTS5 would list each occurrence in a document once for every repetition of the word.
+static bool is_repeated_word(const struct typed_words *w, int i)
+{
+    for (int k = 0; k < i; k++)
+        if (bytes_eq(w->folded[k], w->folded[i]))
+            return true;
+    return false;
+}
+
 // A word has neither quotes nor NULs, since the tokenizer splits at those.
 int search_words_quote(struct search_tokenizer *t, struct bytes text, struct buf *out)
 {
@@ -124,9 +133,9 @@ int search_words_quote(struct search_tokenizer *t, struct bytes text, struct buf
     int rc = tokenize_words(t, text, add_typed_word, &w);
 
     for (int i = 0; i < w.n; i++)
-        buf_printf(out, " \"%.*s\"", BYTES_FMT(w.written[i]));
-    if (w.ends_in_prefix)
-        buf_append_byte(out, '*');
+        if (!is_repeated_word(&w, i))
+            buf_printf(out, " \"%.*s\"%s", BYTES_FMT(w.written[i]),
+                       w.ends_in_prefix && i == w.n - 1 ? "*" : "");
     arena_deinit(&w.arena);
     return rc;
 }
@@ -219,7 +228,9 @@ static void excerpt_function(sqlite3_context *c, int n, sqlite3_value **v)
     struct excerpt_source best = {0};
     size_t share = EXCERPT_SOURCE_BYTES_MAX / (size_t)MAX(n - 1, 1);
     struct buf html = BUF_EMPTY;
-    int rc = tokenize_words(t, typed.text, add_typed_word, &typed);
+    // SQLite checks the deadline only between rows, and a row may have many excerpts.
+    int rc = db_is_past_deadline(t->db) ? SQLITE_INTERRUPT
+                                        : tokenize_words(t, typed.text, add_typed_word, &typed);
 
     for (int i = 1; i < n && rc == SQLITE_OK; i++) {
         struct excerpt_source s = {.typed = &typed, .text = sql_value_text(v[i])};

@@ -242,6 +242,8 @@ void db_set_deadline(struct db *db, int64_t mono_ns);
 // Sets a deadline that counts only the CPU time of the calling thread, so that a busy machine or a
 // slow disk fails no statement. db_set_deadline(db, 0) lifts it.
 void db_set_cpu_limit(struct db *db, int64_t ms);
+// Returns whether the running statement has used up its time. Without a deadline it never has.
+bool db_is_past_deadline(struct db *db);
 
 // --- errors ---
 // SQLite's (extended) result code as a LEAT code: constraint, missing (foreign key), type (STRICT),

@@ -178,8 +178,6 @@ int db_functions_install(struct db *db, struct err *e) LEAT_CHECKED;
 // Replaces the built-in functions whose running time is quadratic (db_bounded_functions.c).
 int db_bounded_functions_install(struct db *db, struct err *e) LEAT_CHECKED;
 void db_bounded_functions_close(struct db *db);
-// Returns whether the running statement has used up its time. Without a deadline it never has.
-bool db_is_past_deadline(struct db *db);
 // Makes SQLite ask the policy.
 void db_guard_install(struct db *db);
 

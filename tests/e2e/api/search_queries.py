@@ -81,6 +81,7 @@ class Case(unittest.TestCase):
         response = self.sql(sql, **more)
         self.assertEqual(response.status, 200, response.body)
         self.assertNotIn("Leat-Warning", response.headers)
+        self.assertNotIn("Leat-System-Columns", response.headers)
         return [tuple(row.values()) for row in response.json]
 
 
@@ -203,6 +204,12 @@ class Excerpts(Case):
         self.assertEqual(self.find("milk")[0]["excerpt"], f"…<mark>milk</mark> {'é' * 497}…")
         self.assertEqual(self.find("beyond")[0]["excerpt"], "start" + " z" * 23 + "…")
 
+    def test_the_time_limit_ends_a_row_with_many_excerpts(self):
+        self.serve("", [{"slug": "a", "body": "tea " * 200000}])
+        overflows = "abs(-9223372036854775807 - length(slug))"
+        sql = f"select {'excerpt, ' * 1000} {overflows} from search('articles', 'tea')"
+        self.assertEqual(self.sql(sql, timeout="100ms").json["code"], "timeout")
+
     def test_an_excerpt_is_computed_only_if_it_is_selected(self):
         self.serve("", ROWS)
         for columns, calls in ("slug", False), ("count(*)", False), ("excerpt", True):
@@ -273,6 +280,53 @@ class Statements(Case):
         self.assertEqual(json.loads(s.leat("query", "j", sql, "--json").out), paged)
         self.assertIn('"excerpt"', s.get("/openapi.json").body)
 
+    def test_the_index_orders_like_sqlite(self):
+        job = """
+            input:into(table "numbers" "n integer primary key, body text" { search = { "body" } })
+            input:into(table "folded" "slug text collate nocase primary key, body text"
+                       { search = { "body" } })"""
+        slugs = [f"{c}{i}" for c in "aBé" for i in range(20)]
+        random.Random(1).shuffle(slugs)
+        rows = [
+            {"slug": slug, "n": 30 - i, "title": "tea", "body": "tea " + "x " * (i % 4)}
+            for i, slug in enumerate(slugs)
+        ]
+        self.serve(job + VIEWS, [row | {"author": "ab"[row["n"] % 2]} for row in rows])
+        tea = "search('articles', 'tea') s"
+        for source, key, sorts in (
+            (tea, "slug", False),
+            (f"{tea} where author = 'a'", "slug", False),
+            (f"{tea} join articles a using (author)", "s.slug", False),
+            ("search('numbers', 'tea')", "n", False),
+            ("search('keyed', 'tea')", "slug", False),
+            ("search('folded', 'tea')", "slug", True),
+            (tea, "slug desc", True),
+            (tea, "slug collate nocase", True),
+            ("search('articles', 'x') s right join articles a using (slug)", "a.slug", True),
+            (f"articles a left join {tea} on a.slug = s.slug and a.slug < 'b'", "s.slug", True),
+            (f"(select 1 union select 2) cross join {tea}", "slug", True),
+        ):
+            with self.subTest(source=source, key=key):
+                sql = f"select rank, {key.split()[0]} from {source} order by %s, {key} limit 50"
+                self.assertEqual(self.values(sql % "rank"), self.values(sql % "rank + 0"))
+                plan = self.sql(f"explain query plan {sql % 'rank'}").body
+                self.assertEqual("FOR ORDER BY" in plan, sorts, plan)
+        with_affinity = "select n from search('numbers', 'tea') where n = '7'"
+        self.assertEqual(self.values(with_affinity), [(7,)])
+
+    def test_a_page_reads_no_row_beyond_it(self):
+        # abs() overflows on the row with the worst rank, if that row is read.
+        query = """query "q" { page = "rank, slug", sql = [[ select slug, rank
+            from search('articles', 'tea') where abs(-9223372036854775807 - (author = 'z')) ]] }"""
+        rows = [{"slug": f"s{i}", "body": "tea", "author": "a"} for i in range(9)]
+        self.serve(query, [*rows, {"slug": "z", "body": "tea and more", "author": "z"}])
+        self.assertEqual([row["slug"] for row in self.get("/q/j/q?limit=2").json], ["s0", "s1"])
+        self.assertIn("overflow", self.get("/q/j/q?limit=20").body)
+
+    def test_a_repeated_word_counts_once(self):
+        self.serve(FIND, ROWS)
+        self.assertEqual(self.find("tea TEA " * 16), self.find("tea "))
+
     def test_groups_are_paged(self):
         query = """query "q" { page = "author",
             sql = "select author, count(*) as n from search('articles', 'tea') group by 1" }"""
@@ -311,6 +365,7 @@ class Statements(Case):
                 before, results[i] = results[i], self.get(path).json
                 self.assertNotEqual(before, results[i])
                 live[i].reach(results[i])
+        self.assertEqual([subscriber.key for subscriber in live], [["slug"]] * 3)
 
     def test_a_search_survives_a_change_of_the_schema(self):
         s = self.serve(FIND, ROWS)
