@@ -188,7 +188,7 @@ static int append_drop(void *drops, struct db_stmt *s)
 static int start_over(struct jobfile *jf, struct err *e)
 {
     struct buf drops = BUF_EMPTY;
-    int rc = search_index_drop_all(jf, e); // only FTS5 may drop its shadow tables
+    int rc = search_index_drop_others(jf, NULL, e); // only FTS5 may drop its shadow tables
 
     if (rc == 0)
         rc = db_each(jf->db,

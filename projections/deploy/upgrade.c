@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "projections/search/search_index.h"
 #include "projections/sql/inferred_types.h"
 #include "projections/state/state_rows.h"
 #include "projections/tables/history.h"
@@ -203,6 +204,8 @@ static int forget_table(struct jobfile *jf, const char *name, struct err *e)
     int rc =
         db_query_run(jf->db, "DELETE FROM _leat_parts WHERE kind = 'table' AND name = ?1", args, e);
 
+    if (rc == 0) // a materialized view may take the table's name
+        rc = db_query_run(jf->db, SEARCH_INVALIDATE_SQL "?1", args, e);
     return rc == 0 ? db_query_run(jf->db, "DELETE FROM _leat_columns WHERE \"table\" = ?1", args, e)
                    : rc;
 }

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/search/search_index.h"
 #include "runtime/db/db_query.h"
 #include "projections/tables/hook.h"
 
@@ -150,10 +151,12 @@ static int fill(struct merging *m, struct jobfile *all, struct store *const *sha
                 struct err *e)
 {
     static const char *const positioned[] = {"_leat_parked", "_leat_late"};
-    int rc = 0;
+    int rc = db_begin(m->to, e);
 
-    // The rows are copied as they are, in any order, and are no changes for the job.
-    hook_unload(all);
+    // The rows are copied as they are, in any order, and are changes only for the search indexes.
+    for (enum hook_reader reader = 0; reader < HOOK_READERS; reader++)
+        if (reader != HOOK_SEARCH)
+            hook_unwatch(all, reader);
     (void)sqlite3_db_config(db_handle(m->to), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     m->is_split = split_condition(m->plan, &m->arena);
     for (m->shard = 1; m->shard < n && rc == 0; m->shard++) {
@@ -172,7 +175,9 @@ static int fill(struct merging *m, struct jobfile *all, struct store *const *sha
                      arena_printf(&m->arena, "UPDATE %s SET partition = partition / %d WHERE %s",
                                   positioned[i], n, m->is_split),
                      e);
-    return rc;
+    if (rc == 0)
+        rc = search_index_flush(all, e);
+    return rc == 0 ? db_commit(m->to, e) : rc;
 }
 
 int shard_union_open(struct store **out, struct store *const *shards, int n, struct err *e)

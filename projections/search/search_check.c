@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// FTS5's own `integrity-check` needs a connection that may write. So once the copy of the text is
-// known to equal the table, it is indexed again in a temporary database, and the hashes of all that
-// a search reads are compared.
+// FTS5's own `integrity-check` needs a connection that may write. So the table is indexed again in
+// a temporary database, and the hashes of all that a search reads are compared.
 #include "projections/search/search_check.h"
 
 #include "projections/jobfile_internal.h"
@@ -51,19 +50,14 @@ static int hash_index(struct db *db, const char *fts, struct arena *a, uint64_t 
 static int copy_texts(struct db *from, struct db *to, const struct search_layout *s,
                       struct arena *a, struct err *e)
 {
-    const char *columns = "rowid", *values = "?";
+    const char *rows =
+        arena_printf(a, "SELECT k.id%s FROM %s AS k CROSS JOIN %s AS t ON %s ORDER BY k.id",
+                     s->texts, s->keys, db_quoted(s->stored->name, a), s->join);
     struct db_stmt *row = NULL, *insert = NULL;
+    int rc = db_prepare(to, s->sql[SEARCH_TEXT_ADD], &insert, e);
 
-    for (int i = 0; i < s->n_columns; i++) {
-        columns = arena_printf(a, "%s, c%d", columns, i);
-        values = arena_printf(a, "%s, ?", values);
-    }
-    int rc =
-        db_prepare(to, arena_printf(a, "INSERT INTO %s (%s) VALUES (%s)", s->fts, columns, values),
-                   &insert, e);
     if (rc == 0)
-        rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row,
-                        e);
+        rc = db_prepare(from, rows, &row, e);
     while (rc == 0 && (rc = db_next(row, e)) == 1) {
         for (int i = 0; i <= s->n_columns; i++)
             cell_bind_stored(insert, i + 1, (struct value[]){cell_stored(row, i)});
@@ -98,7 +92,8 @@ static int check_index(struct db *db, const struct jobtable *t, struct arena *a,
 {
     const struct search_layout *s = t->search;
     uint64_t stored = 0, fresh = 0;
-    int rc = db_query_exists(db, s->stale, DB_ARGS(db_int(INT64_MIN), db_int(INT64_MAX)), e);
+    int rc =
+        db_query_exists(db, s->sql[SEARCH_STALE], DB_ARGS(db_int(INT64_MIN), db_int(INT64_MAX)), e);
 
     if (rc == 0) // each key has a row of its own and an entry, but there may be more of those
         rc = db_query_exists(db,

@@ -31,8 +31,6 @@ enum {
     TERMS_BYTES = 8 << 20, // FTS5's memory for new terms; its default of 1 MiB costs more merges
 };
 
-enum index_statement { NEXT_ID, KEY_ADD, KEY_FIND, KEY_DROP, STALE, TEXT_ADD, TEXT_DROP, N_SQL };
-
 struct search_index {
     const char *table;
     const struct search_layout *layout; // NULL for a table without an index
@@ -40,7 +38,7 @@ struct search_index {
     struct buf keys;                    // each is its length and a view_key_pack; they may repeat
     struct view_key key;
     struct view_cell *cells; // room for a key, or for an id and its texts
-    struct db_stmt *sql[N_SQL];
+    struct db_stmt *sql[SEARCH_STATEMENTS];
 };
 
 struct search_indexes {
@@ -127,7 +125,7 @@ static struct db_stmt *with_cells(struct db_stmt *s, const struct view_cell *cel
     return s;
 }
 
-// Replaces or deletes the entry in the current row of search_layout.stale.
+// Replaces or deletes the entry in the current row of SEARCH_STALE.
 static int update_entry(struct search_index *x, struct db_stmt *row, struct err *e)
 {
     struct view_cell *entry = x->cells;
@@ -135,20 +133,20 @@ static int update_entry(struct search_index *x, struct db_stmt *row, struct err 
 
     entry[0] = VIEW_CELL_INT(db_column_int(row, STALE_ID));
     if (db_column_int(row, STALE_HAS_ENTRY) != 0)
-        rc = db_run(with_cells(x->sql[TEXT_DROP], entry, 1), e);
+        rc = db_run(with_cells(x->sql[SEARCH_TEXT_DROP], entry, 1), e);
     if (rc != 0)
         return rc;
     if (db_column_int(row, STALE_HAS_ROW) == 0)
-        return db_run(with_cells(x->sql[KEY_DROP], entry, 1), e);
+        return db_run(with_cells(x->sql[SEARCH_KEY_DROP], entry, 1), e);
     for (int i = 0; i < n; i++)
         entry[1 + i] = view_cell_of(sqlite3_column_value(db_stmt_handle(row), STALE_TEXTS + i));
-    return db_run(with_cells(x->sql[TEXT_ADD], entry, 1 + n), e);
+    return db_run(with_cells(x->sql[SEARCH_TEXT_ADD], entry, 1 + n), e);
 }
 
 static int update_entries(struct search_index *x, int64_t first, int64_t last, struct err *e)
 {
     struct view_cell range[] = {VIEW_CELL_INT(first), VIEW_CELL_INT(last)};
-    struct db_stmt *stale = with_cells(x->sql[STALE], range, 2);
+    struct db_stmt *stale = with_cells(x->sql[SEARCH_STALE], range, 2);
     int rc = 0;
 
     while (rc == 0 && (rc = db_next(stale, e)) == 1)
@@ -180,17 +178,17 @@ static int update_noted(struct db *db, struct search_index *x, struct err *e)
 {
     int64_t *ids = NULL, first_new, id = 0;
     size_t n = 0, cap = 0;
-    int rc = read_id(x->sql[NEXT_ID], &first_new, e);
+    int rc = read_id(x->sql[SEARCH_NEXT_ID], &first_new, e);
 
     for (size_t at = 0; at < x->keys.n && rc == 0; at += 4 + load_be32(x->keys.p + at)) {
         struct bytes key = bytes_of(x->keys.p + at + 4, load_be32(x->keys.p + at));
         bool is_key = view_key_unpack(key, x->key.n, x->cells);
 
         ASSERT(is_key);
-        rc = db_run(with_cells(x->sql[KEY_ADD], x->cells, x->key.n), e);
+        rc = db_run(with_cells(x->sql[SEARCH_KEY_ADD], x->cells, x->key.n), e);
         if (rc != 0 || db_changes(db) > 0)
             continue;
-        rc = read_id(with_cells(x->sql[KEY_FIND], x->cells, x->key.n), &id, e);
+        rc = read_id(with_cells(x->sql[SEARCH_KEY_FIND], x->cells, x->key.n), &id, e);
         if (rc == 0 && id < first_new)
             ARRAY_PUSH(ids, n, cap, id);
     }
@@ -249,8 +247,7 @@ static bool is_planned(const struct ddl *d, const char *table, const char *defin
     return t != NULL && t->search != NULL && strcmp(t->search->definition, definition) == 0;
 }
 
-// Drops the indexes that `keep`, which may be NULL, does not have as they are.
-static int drop_others(struct jobfile *jf, const struct ddl *keep, struct err *e)
+int search_index_drop_others(struct jobfile *jf, const struct ddl *keep, struct err *e)
 {
     struct buf drops = BUF_EMPTY;
     struct db_stmt *s;
@@ -279,11 +276,6 @@ static int drop_others(struct jobfile *jf, const struct ddl *keep, struct err *e
     return rc;
 }
 
-int search_index_drop_all(struct jobfile *jf, struct err *e)
-{
-    return drop_others(jf, NULL, e);
-}
-
 static int create_if_missing(struct jobfile *jf, struct search_index *x, struct err *e)
 {
     const struct search_layout *s = x->layout;
@@ -298,36 +290,6 @@ static int create_if_missing(struct jobfile *jf, struct search_index *x, struct 
                               s->create, s->fts, s->fts, TERMS_BYTES),
                  e);
     return rc == 0 ? sync_fts(jf->db, e) : rc;
-}
-
-static int prepare_statements(struct jobfile *jf, struct search_index *x, struct err *e)
-{
-    const struct search_layout *s = x->layout;
-    struct arena *a = &jf->arena;
-    const char *key = "", *is_key = "true", *columns = "", *texts = "";
-    int rc = 0;
-
-    for (int i = 0; i < x->key.n; i++) {
-        key = arena_printf(a, "%s, ?", key);
-        is_key = arena_printf(a, "%s AND k%d = ?", is_key, i);
-    }
-    for (int i = 0; i < s->n_columns; i++) {
-        columns = arena_printf(a, "%s, c%d", columns, i);
-        texts = arena_printf(a, "%s, ?", texts);
-    }
-    const char *sql[N_SQL] = {
-        [NEXT_ID] = arena_printf(a, "SELECT coalesce(max(id), 0) + 1 FROM %s", s->keys),
-        [KEY_ADD] = arena_printf(a, "INSERT OR IGNORE INTO %s VALUES (NULL%s)", s->keys, key),
-        [KEY_FIND] = arena_printf(a, "SELECT id FROM %s WHERE %s", s->keys, is_key),
-        [KEY_DROP] = arena_printf(a, "DELETE FROM %s WHERE id = ?", s->keys),
-        [STALE] = s->stale,
-        [TEXT_ADD] =
-            arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, texts),
-        [TEXT_DROP] = arena_printf(a, "DELETE FROM %s WHERE rowid = ?", s->fts)};
-
-    for (int i = 0; i < N_SQL && rc == 0; i++)
-        rc = db_prepare(jf->db, sql[i], &x->sql[i], e);
-    return rc;
 }
 
 static int open_index(struct jobfile *jf, int table, struct err *e)
@@ -348,14 +310,14 @@ static int open_index(struct jobfile *jf, int table, struct err *e)
         x->key.parts[i] = (struct view_key_part){i, VIEW_BINARY};
     hook_watch(jf, table, HOOK_SEARCH, note_write);
     int rc = create_if_missing(jf, x, e);
-    if (rc == 0)
-        rc = prepare_statements(jf, x, e);
+    for (int i = 0; i < SEARCH_STATEMENTS && rc == 0; i++)
+        rc = db_prepare(jf->db, t->search->sql[i], &x->sql[i], e);
     return err_wrap(e, rc, "the search index of %s", t->name);
 }
 
 int search_index_open(struct jobfile *jf, struct err *e)
 {
-    int rc = drop_others(jf, &jf->ddl, e);
+    int rc = search_index_drop_others(jf, &jf->ddl, e);
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         if (jf->ddl.tables[i].search != NULL)
@@ -367,7 +329,7 @@ void search_index_unload(struct jobfile *jf)
 {
     search_index_forget(jf);
     for (int i = 0; jf->search != NULL && i < jf->ddl.n_tables; i++)
-        for (int k = 0; k < N_SQL; k++)
+        for (int k = 0; k < SEARCH_STATEMENTS; k++)
             db_stmt_free(jf->search->tables[i].sql[k]);
     heap_free(jf->search);
     jf->search = NULL;
@@ -380,19 +342,14 @@ int search_index_rewrite(struct store *store, struct err *e)
     struct jobfile *jf = jobfile_of(store);
 
     ASSERT(!jf->in_step);
-    if (jf->search == NULL || fail_switch("purge_keeps_words")) // negative control
+    if (fail_switch("purge_keeps_words")) // negative control
         return 0;
     int rc = db_begin(jf->db, e);
-    for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
-        const struct search_layout *s = jf->ddl.tables[i].search;
-        char *sql =
-            s ? heap_printf("INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts) : NULL;
-
-        rc = sql != NULL ? db_exec(jf->db, sql, e) : 0;
-        heap_free(sql);
-    }
+    for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
+        if (jf->ddl.tables[i].search != NULL)
+            rc = db_exec(jf->db, jf->ddl.tables[i].search->rebuild, e);
     if (rc == 0)
-        return db_commit(jf->db, e);
+        rc = db_commit(jf->db, e);
     db_rollback(jf->db);
-    return rc;
+    return err_wrap(e, jf_error(jf, rc, e), "cannot rebuild the search indexes");
 }

@@ -17,12 +17,13 @@
 //
 // _leat_parts has a row of kind 'search' for each index, with its definition. Opening a database
 // drops the indexes whose definition is not the plan's. Whoever replaces a table's rows unseen by
-// the hook (state migration, dropping a view) erases that definition.
+// the hook (state migration, dropping a table or view) erases that definition.
 #ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_INDEX_H
 #define LEAT_PROJECTIONS_SEARCH_SEARCH_INDEX_H
 
 #include "runtime/engine/store.h"
 
+struct ddl;
 struct jobfile;
 
 // The `format` in _leat_meta while the database has an index. It is format 7 under a number that
@@ -36,7 +37,9 @@ enum { JF_FORMAT_SEARCH = 2007 };
 // Gives the database the plan's indexes, and begins to watch their tables. It runs in the opening
 // transaction, once the tables have their columns.
 int search_index_open(struct jobfile *jf, struct err *e) LEAT_CHECKED;
-int search_index_drop_all(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+// Drops the indexes that `keep`, which may be NULL, does not have as they are.
+int search_index_drop_others(struct jobfile *jf, const struct ddl *keep,
+                             struct err *e) LEAT_CHECKED;
 // Makes all indexes current. No savepoint may be open, since its rollback would lose keys.
 int search_index_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 // Tests whether so many keys are noted that they should be flushed before the next record.

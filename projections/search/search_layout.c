@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/search/search_layout.h"
 
+#include <string.h>
 #include <strings.h>
 
 #include "projections/views/compile/view_compile.h"
@@ -36,7 +37,7 @@ static int find_column(const struct jobtable *t, const char *name, struct arena 
 struct key_lists {
     struct arena *arena;
     int n;
-    const char *columns, *names, *values, *join, *is_same;
+    const char *columns, *names, *values, *join, *is_same, *marks, *is_given;
 };
 
 // A key is found in T by its collation. The index tells keys apart by their bytes, so that a change
@@ -55,6 +56,8 @@ static int add_key_column(void *arg, struct db_stmt *row)
     k->join = arena_printf(a, "%s%st.%s = k.k%d COLLATE %.*s", k->join, k->n > 0 ? " AND " : "",
                            name, k->n, BYTES_FMT(db_column_text(row, 2)));
     k->is_same = arena_printf(a, "%s AND +t.%s = k.k%d COLLATE BINARY", k->is_same, name, k->n);
+    k->marks = arena_printf(a, "%s, ?", k->marks);
+    k->is_given = arena_printf(a, "%s AND k%d = ?", k->is_given, k->n);
     k->n++;
     return 0;
 }
@@ -69,6 +72,7 @@ static const char key_columns_sql[] =
 static void write_statements(struct search_layout *s, const struct key_lists *k, struct arena *a)
 {
     const char *table = db_quoted(s->stored->name, a), *columns = "", *texts = "", *differs = "";
+    const char *marks = "";
     const char *first_key = db_quoted(s->stored->columns[s->stored->pk[0]].name, a);
     bool is_computed = false;
 
@@ -76,23 +80,35 @@ static void write_statements(struct search_layout *s, const struct key_lists *k,
         const struct column *c = &s->stored->columns[s->columns[i]];
         const char *name = db_quoted(c->name, a);
 
-        columns = arena_printf(a, "%sc%d, ", columns, i);
+        columns = arena_printf(a, "%s, c%d", columns, i);
         texts = arena_printf(a, "%s, t.%s", texts, name);
         differs = arena_printf(a, "%s OR d.c%d IS NOT t.%s COLLATE BINARY", differs, i, name);
+        marks = arena_printf(a, "%s, ?", marks);
         is_computed = is_computed || c->is_virtual;
     }
     s->join = k->join;
+    s->texts = texts;
     s->create = arena_printf(a,
-                             "CREATE VIRTUAL TABLE %s USING fts5(%stokenize = '%s');"
+                             "CREATE VIRTUAL TABLE %s USING fts5(%s, tokenize = '%s');"
                              "CREATE TABLE %s (id INTEGER PRIMARY KEY, %sUNIQUE (%s));",
-                             s->fts, columns, SEARCH_TOKENIZER, s->keys, k->columns, k->names);
-    s->stale = arena_printf(a,
-                            "SELECT k.id, t.%s NOT NULL, d.id NOT NULL%s FROM %s AS k"
-                            " LEFT JOIN %s AS t ON %s%s LEFT JOIN %s_content AS d ON d.id = k.id"
-                            " WHERE k.id BETWEEN ?1 AND ?2 AND (t.%s IS NULL OR d.id IS NULL%s)"
-                            " ORDER BY k.id",
-                            first_key, texts, s->keys, table, k->join, k->is_same, s->fts,
-                            first_key, differs);
+                             s->fts, columns + strlen(", "), SEARCH_TOKENIZER, s->keys, k->columns,
+                             k->names);
+    s->sql[SEARCH_NEXT_ID] = arena_printf(a, "SELECT coalesce(max(id), 0) + 1 FROM %s", s->keys);
+    s->sql[SEARCH_KEY_ADD] =
+        arena_printf(a, "INSERT OR IGNORE INTO %s VALUES (NULL%s)", s->keys, k->marks);
+    s->sql[SEARCH_KEY_FIND] = arena_printf(a, "SELECT id FROM %s WHERE 1%s", s->keys, k->is_given);
+    s->sql[SEARCH_KEY_DROP] = arena_printf(a, "DELETE FROM %s WHERE id = ?", s->keys);
+    s->sql[SEARCH_TEXT_ADD] =
+        arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, marks);
+    s->sql[SEARCH_TEXT_DROP] = arena_printf(a, "DELETE FROM %s WHERE rowid = ?", s->fts);
+    s->rebuild = arena_printf(a, "INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts);
+    s->sql[SEARCH_STALE] = arena_printf(
+        a,
+        "SELECT k.id, t.%s NOT NULL, d.id NOT NULL%s FROM %s AS k"
+        " LEFT JOIN %s AS t ON %s%s LEFT JOIN %s_content AS d ON d.id = k.id"
+        " WHERE k.id BETWEEN ?1 AND ?2 AND (t.%s IS NULL OR d.id IS NULL%s)"
+        " ORDER BY k.id",
+        first_key, texts, s->keys, table, k->join, k->is_same, s->fts, first_key, differs);
     s->add_keys = arena_printf(a, "INSERT OR IGNORE INTO %s SELECT NULL, %s FROM %s", s->keys,
                                k->values, table);
     // A virtual column may have other values with another version of SQLite.
@@ -124,7 +140,7 @@ int search_layout_build(struct db *scratch, const struct plan_table *declared, s
                                t->columns[column].name);
         s->columns[s->n_columns++] = column;
     }
-    struct key_lists k = {a, 0, "", "", "", "", ""};
+    struct key_lists k = {a, 0, "", "", "", "", "", "", ""};
     int rc = db_each(scratch, key_columns_sql, DB_ARGS(db_str(t->name)), add_key_column, &k, e);
 
     if (rc != 0)

@@ -29,20 +29,33 @@
 #define SEARCH_KEYS_NAME SEARCH_PREFIX "%s_keys"
 #define SEARCH_TOKENIZER "unicode61 remove_diacritics 2"
 
+// The statements that keep an index. An id is the rowid in both of its tables.
+enum search_statement {
+    SEARCH_NEXT_ID,
+    SEARCH_KEY_ADD,   // takes a key, and ignores one that has an id
+    SEARCH_KEY_FIND,  // takes a key, and selects its id
+    SEARCH_KEY_DROP,  // takes an id
+    SEARCH_STALE,     // selects the ids from ?1 to ?2 whose entries differ from T, in order
+    SEARCH_TEXT_ADD,  // takes an id and the texts
+    SEARCH_TEXT_DROP, // takes an id
+    SEARCH_STATEMENTS
+};
+
 struct search_layout {
     const char *fts, *keys;        // the names of the two tables, which need no quotes
     const char *create;            // the statements that create both
     const struct jobtable *stored; // T as it is stored; its `pk` gives k0, k1, ...
     int *columns;                  // for c0, c1, ..., the index in the columns of T and of `stored`
     int n_columns;
-    const char *join; // the condition that the row `t` of T belongs to the row `k` of the keys
-    // Selects the keys with ids from ?1 to ?2 whose entries differ from T, in the order of the ids.
-    const char *stale;
+    const char *join;  // the condition that the row `t` of T belongs to the row `k` of the keys
+    const char *texts; // the searched columns of `t`, each after a comma
+    const char *sql[SEARCH_STATEMENTS];
+    const char *rebuild;    // the statement that indexes the copy of the text again
     const char *add_keys;   // the statement that gives an id to each key of T that has none
     const char *definition; // a text that changes whenever the index must be built again
 };
 
-enum { STALE_ID, STALE_HAS_ROW, STALE_HAS_ENTRY, STALE_TEXTS }; // the columns of `stale`
+enum { STALE_ID, STALE_HAS_ROW, STALE_HAS_ENTRY, STALE_TEXTS }; // the columns of SEARCH_STALE
 
 // Checks the `search` of a table or a compiled view, creates its index in `scratch`, and sets
 // t->search. The caller adds the place and the table's name to an error.

@@ -175,20 +175,33 @@ static bool on_write(void *purge)
 static int vacuum(struct job *job, void *purge, struct err *e)
 {
     struct hosted_job *j = ((struct purge *)purge)->job;
-    int rc = search_index_rewrite(j->instance->store, e);
+    int rc = db_rewrite(jobfile_db(j->instance->store), on_write, purge, e);
 
     (void)job;
-    if (rc == 0)
-        rc = db_rewrite(jobfile_db(j->instance->store), on_write, purge, e);
     return rc != 0 ? err_wrap(e, rc, "cannot rewrite %s", j->db) : 0;
 }
 
-// The first wait keeps a long reader from pinning a WAL as large as the database.
+static int rebuild_indexes(struct job *job, void *purge, struct err *e)
+{
+    (void)job;
+    return search_index_rewrite(((struct purge *)purge)->job->instance->store, e);
+}
+
+// The first wait keeps a long reader from pinning a WAL as large as the database. The new search
+// indexes leave the WAL before the VACUUM, whose demand for disk space does not include them.
 static int rewrite_database(struct rewrite *r, struct err *e)
 {
+    const struct plan *p = r->purge->job->plan;
+    bool has_search = false;
+
     purge_assert_may_change(r->purge);
+    for (int i = 0; i < p->n_tables; i++)
+        has_search = has_search || p->tables[i].n_search > 0;
     int rc = empty_wal(r, e);
 
+    if (rc == 0 && has_search &&
+        (rc = hosted_job_ask(r->purge->job, rebuild_indexes, r->purge, e)) == 0)
+        rc = empty_wal(r, e);
     if (rc == 0)
         rc = purge_wait(r->purge, "the database is being rewritten", e);
     if (rc == 0)

@@ -62,6 +62,60 @@ class Declarations(unittest.TestCase):
                 self.assertIn("j.lua:2", done.out + done.err)
 
 
+class JobTests(unittest.TestCase):
+    def run_test(self, files: dict[str, str], *flags: str) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in files.items():
+            (folder / name).write_text(text)
+        leat("test", str(folder / "j.lua"), *flags)
+
+    def test_a_view_takes_the_name_of_a_table(self) -> None:
+        both = """job "j" { edition = 4, version = 1 }
+            from "other" :into(table "u" "k text primary key, body text")
+            query "find" { sql = "select k from search('t', 'tea')" }"""
+        self.run_test({"view.lua": both + """
+            view "t" "select k, body from u" { materialized = true, key = "k", search = "body" }""",
+                       "j.lua": both + """
+            from "in" :into(table "t" "k text primary key, body text" { search = "body" })
+            test("drops the index", function(t)
+              t:send("in", { k = "a", body = "tea" })
+              t:upgrade("view.lua", { from_now = true, drop = true })
+              t:send("other", { k = "b", body = "tea" })
+              t:query("find", {}, { { k = "b" } })
+            end)"""})
+
+    def test_a_query_without_merge_searches_the_rows_of_all_shards(self) -> None:
+        self.run_test({"j.lua": """job "j" { edition = 5, shards = "by key" }
+            from "in" :into(table "t" "k text primary key, body text" { search = "body" })
+            query "find" { sql = "select count(*) as n from search('t', 'tea')" }
+            test("counts", function(t)
+              for i = 1, 6 do t:send("in", { k = "k" .. i, body = "tea" }, { key = "k" .. i }) end
+              t:query("find", {}, { { n = 6 } })
+            end)"""}, "--shards", "2")
+
+    def test_keys_of_each_kind(self) -> None:
+        """`leat test` compares the indexes with their tables after each commit."""
+        for columns, keys in (
+            ("k real primary key", ["1.0", "1.5", "-0.0", "1e300"]),
+            ("k blob primary key", ["x''", "x'00'", "x'0001'"]),
+            ("k any primary key", ["1.0", "'1'", "x'31'", "2.5"]),
+            ("k text, primary key (k collate rtrim desc)", ["'a'", "'b '", "'a' || char(0)"]),
+            ("r real default 2, k integer, primary key (k, r)", ["1", "9007199254740993"]),
+        ):
+            writes = [f"insert into t (k, body) values ({k}, 'w{i}')" for i, k in enumerate(keys)]
+            writes += ["update t set body = nullif(body, 'w0') || ' x'", "delete from t"]
+            sends = "".join(f't:send("in", {{ sql = "{sql}" }})' for sql in writes)
+            for without_rowid in "true", "false":
+                with self.subTest(columns, without_rowid=without_rowid):
+                    self.run_test({"j.lua": f"""job "j" {{ edition = 5 }}
+                        table "t" "body text, {columns}"
+                          {{ search = "body", without_rowid = {without_rowid} }}
+                        view "one" "select max(body) as b from t"
+                          {{ materialized = true, search = "b" }}
+                        from "in" :map(function(v, ctx) ctx.db:sql(v.sql) end)
+                        test("writes", function(t) {sends} t:parked {{}} end)"""})
+
+
 class Index(unittest.TestCase):
     def start(self, text: str = code(), fail: str = "") -> None:
         settings = "return { topics = { ['in'] = { partitions = 1, retention = 'forever' } } }"
@@ -112,6 +166,14 @@ class Index(unittest.TestCase):
         self.send(note("e", "late", at=START + HOUR + 1))
         until("the rows have expired", lambda: self.found("cafe OR tea") == ["b"])
         self.assertEqual(self.found("red", "titles"), [])
+        self.command("verify")
+
+    @needs_test_build
+    def test_a_commit_that_fails_leaves_no_words(self) -> None:
+        self.start(fail="before_commit=enospc@3")
+        for i in range(4):
+            self.send(note("a", "tea", f"w{i}"), note(f"n{i}", "wine"))
+        self.assertEqual([self.found(f"w{i}") for i in range(4)], [[], [], [], ["a"]])
         self.command("verify")
 
     def test_an_update_of_other_columns_leaves_the_index_alone(self) -> None:
