@@ -132,7 +132,7 @@ static void find_groups(struct pager *p, const struct question *asked)
 {
     const struct sql_select *s = p->order.select;
 
-    if (s == NULL || asked->columns == NULL || s->n_parts > 1 || s->limit != NULL)
+    if (s == NULL || asked->columns == NULL || s->n_parts > 1 || s->limit != NULL || s->loses_hints)
         return;
     struct sql_core *c = s->parts[0];
     if (c->windowed || (c->distinct ? c->aggregated : c->n_group == 0) ||

@@ -14,6 +14,7 @@
 // `distinct`, and would compute all later groups for each page. So if the order consists of grouped
 // expressions, the range's condition, order and limit go into the query itself, provided that
 //
+//   - the query has no hint for the planner, such as a materialized CTE, which its tree lacks,
 //   - SQLite then needs no sorter, and
 //   - it visits the rows of a group in the same order, or no result can depend on that order, as
 //     that of group_concat, a sum of floats or the spelling of a `nocase` key does.

@@ -190,6 +190,8 @@ static void read_named(struct typer *t, struct sql_relation *out)
         typer_give_up(t, arena_printf(t->arena, "%s is used before it is defined", cte->name));
     } else if (cte != NULL) {
         cte->recursive = true;
+        if (++cte->n_uses > 1)
+            tree_lose_hint(t);
         out->fields = cte->fields;
         out->n = cte->n;
         tree_end_select(t, cte->select);
@@ -294,6 +296,8 @@ static void relation(struct typer *t, struct sql_scope *s, bool natural)
     out->name = alias_name != NULL ? alias_name : out->name;
     if (out->from != NULL && alias_name != NULL)
         out->from->label = alias_name;
+    if (typer_is(t, "indexed") || typer_is(t, "not"))
+        tree_lose_hint(t);
     if (typer_take(t, "indexed"))
         t->at += 2;
     else if (typer_take(t, "not"))
@@ -594,6 +598,8 @@ void sql_cte_definition(struct typer *t, struct sql_cte *c)
         typer_expect(t, ")");
     }
     typer_expect(t, "as");
+    if (typer_is(t, "materialized"))
+        tree_lose_hint(t);
     (void)typer_take(t, "not");
     (void)typer_take(t, "materialized");
     typer_expect(t, "(");

@@ -48,6 +48,8 @@ int sql_tree_parse(const struct sql_request *q, const struct jobtable *const *ta
     const char *why = parse(q, &r, a);
 
     *out = why == NULL ? r.last : NULL;
+    if (*out != NULL)
+        (*out)->loses_hints = r.loses_hints;
     return why == NULL ? 0 : err_set(e, LEAT_EINVAL, "the SQL cannot be analyzed: %s", why);
 }
 

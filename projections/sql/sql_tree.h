@@ -136,6 +136,9 @@ struct sql_select {
     struct sql_order_term *order;
     int n_order;
     struct sql_expr *limit, *offset;
+    // Set on the result of sql_tree_parse if the printed SQL lacks what restricts SQLite's plan:
+    // INDEXED BY, NOT INDEXED, or a CTE that is MATERIALIZED or used twice.
+    bool loses_hints;
 };
 
 struct sql_tree {

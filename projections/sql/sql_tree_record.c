@@ -32,6 +32,12 @@ void tree_refuse(struct typer *t, const char *what)
         typer_give_up(t, what);
 }
 
+void tree_lose_hint(struct typer *t)
+{
+    if (t->tree != NULL)
+        t->tree->loses_hints = true;
+}
+
 // --- the stack ---
 
 int tree_mark(const struct typer *t)

@@ -17,6 +17,7 @@ struct sql_recorder {
     const struct jobtable *const *tables;
     int n_tables;
     bool allows_recursion; // see sql_tree_parse_recursive
+    bool loses_hints;      // see struct sql_select
 };
 
 // --- expressions ---
@@ -42,6 +43,7 @@ void tree_string(struct typer *t, const char *text);
 struct sql_expr *tree_pop(struct typer *t);
 // Gives up on SQL that can be typed but has no tree. `what` is a noun phrase.
 void tree_refuse(struct typer *t, const char *what);
+void tree_lose_hint(struct typer *t);
 
 // --- clauses ---
 

@@ -108,7 +108,7 @@ struct sql_cte {
     int n;
     bool recursive;               // the CTE refers to itself
     const struct sql_item *names; // the names of the columns, if the definition lists them
-    int n_names;
+    int n_names, n_uses;
     struct sql_select *select; // the tree, once the definition has ended
     size_t at;                 // the token after the name
     bool is_begun;             // the parser has entered the definition

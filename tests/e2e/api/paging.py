@@ -229,6 +229,17 @@ class Groups(Case):
                 self.assertGreater(len(paged), 1)
                 self.assertEqual(paged, s.request("POST", "/v1/jobs/j/sql", whole).json)
 
+    def test_a_materialized_cte_still_filters_first(self):
+        valid = "(select g.n, g.s from g join t using (id) where json_valid(t.s))"
+        count = "select n, count(*) as k from v where json_extract(s, '$') > 0 group by n"
+        queries = f"""
+          view "valid" [[ with m as materialized {valid} select * from m ]]
+          query "own" {{ page = "n", sql = "with v as materialized {valid} {count}" }}
+          query "of_view" {{ page = "n", sql = "with v as (select * from valid) {count}" }}"""
+        self.serve(self.JOB + queries, [{"id": i, "n": i, "s": s} for i, s in enumerate("1x2")])
+        for name in "own", "of_view":
+            self.assertEqual(self.get(f"/q/j/{name}").json, [{"n": 0, "k": 1}, {"n": 2, "k": 1}])
+
     def test_control_a_backward_scan_reverses_lists(self):
         query = """query "q" { page = "n desc",
                                sql = "select n, group_concat(id) as ids from g group by n" }"""
