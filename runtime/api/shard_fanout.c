@@ -83,7 +83,7 @@ bool fanout_check(struct http_call *c, const struct scatter *s, const char **mis
 
 void fanout_put_missing(struct http_call *c, const char *missing)
 {
-    enum { HEADER_BYTES_MAX = 1024 };
+    enum { HEADER_BYTES_MAX = 4096 };
 
     if (missing != NULL)
         http_answer_header(&c->answer, "Leat-Missing", "%.*s%s", HEADER_BYTES_MAX, missing,

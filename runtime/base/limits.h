@@ -140,7 +140,7 @@
 #define QUERY_ROWS_MAX 1000
 #define QUERY_MS_MAX 1000
 #define QUERY_BYTES_MAX (16 * 1024 * 1024)
-#define POSITION_BYTES_MAX 2048 // the position of an answer, which must fit among HTTP headers
+#define POSITION_BYTES_MAX 3584 // the position of an answer, which must fit among 4 KiB of headers
 #define MIN_POSITION_WAIT_MS 5000
 
 #endif

@@ -93,7 +93,8 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
     return await_position(c, j, true);
 }
 
-enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would displace other headers
+enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies
+enum { NAMES_BYTES_MAX = 2000 };
 
 static void tell_types(struct http_call *c, const struct query_answer *rows)
 {
@@ -121,7 +122,7 @@ static void tell_system_columns(struct http_call *c, const struct query_answer *
         http_escape(bytes_str(rows->own[k] != NULL ? rows->own[k] : ""), &names);
         buf_append_byte(&names, ';');
     }
-    if (names.n > rows->n_columns)
+    if (names.n > rows->n_columns && names.n <= NAMES_BYTES_MAX)
         http_answer_header(&c->answer, "Leat-System-Columns", "%s", buf_cstr(&names));
     buf_deinit(&names);
 }
@@ -135,7 +136,7 @@ static void tell_columns(struct http_call *c, const struct query_answer *rows)
         buf_append_str(&names, k > 0 ? ";" : "");
         http_escape(rows->columns[k], &names);
     }
-    if (names.n > 0)
+    if (names.n > 0 && names.n <= NAMES_BYTES_MAX)
         http_answer_header(&c->answer, "Leat-Columns", "%s", buf_cstr(&names));
     buf_deinit(&names);
 }

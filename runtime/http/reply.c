@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Builds the HTTP response with its headers. These share a budget of 4 KiB, nginx's default
-// proxy_buffer_size, beyond which it responds with 502. Optional headers are sent only while they
-// fit. If the others alone exceed the budget, as a very long cursor does, a proxy needs a larger
-// buffer anyway, and the budget is 16 KiB.
+// Builds the HTTP response with its headers. All headers must fit into the connection's memory, or
+// libmicrohttpd sends nothing, so the length of each is limited where it is set.
 //
 // The ETag is a hash of the body, unless the handler has chosen one. A client that sends it in
 // If-None-Match gets 304 while the rows are unchanged, even if the job has advanced; Leat-Position
@@ -16,9 +14,11 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/http/http_internal.h"
 
-// The reserve is for the status line and the headers of add_headers and libmicrohttpd, which take
-// up to 300 bytes, and for those of CORS and caches.
-enum { HEAD_BYTES_MAX = 4096, LARGE_HEAD_BYTES_MAX = 16384, HEAD_BYTES_RESERVED = 800 };
+enum {
+    HEAD_BYTES_MAX = 4096,   // nginx's default proxy_buffer_size, beyond which it responds with 502
+    HEAD_BYTES_ADDED = 240,  // the status line, and the headers of add_headers and libmicrohttpd
+    HEAD_BYTES_OF_CORS = 80, // without the origin
+};
 
 // Returns whether If-None-Match is "*" or lists the tag, with or without W/.
 static bool etag_matches(const struct request *r, const char *tag)
@@ -86,36 +86,28 @@ static const char *find_header(const struct http_answer *a, const char *wanted)
     return NULL;
 }
 
-// Removes the optional headers that exceed the budget.
-static void fit_headers(struct http_answer *a)
+// Shortens Link, which repeats Leat-Next, if that makes the headers fit. The short link leads to an
+// error: without any, a client that follows only Link would take this page for the last.
+static void fit_link(struct http_call *c)
 {
-    static const char *const by_priority[] = {"Leat-Types", "Leat-Columns", "Leat-Remark",
-                                              "Leat-System-Columns", "Link"};
-    size_t used = HEAD_BYTES_RESERVED + a->headers.n, sizes[ARRAY_LEN(by_priority)];
+    static const char brief[] = "<?after=too-long-use-Leat-Next>; rel=\"next\"";
+    struct buf *headers = &c->answer.headers;
+    const char *link = find_header(&c->answer, "Link");
 
-    for (size_t i = 0; i < a->headers.n; i++)
-        used += a->headers.p[i] == 0; // each NUL is sent as two bytes: ": " or a line end
-    if (used <= HEAD_BYTES_MAX || fail_switch("headers_without_budget"))
+    if (link == NULL || fail_switch("headers_without_budget"))
         return;
-    for (size_t i = 0; i < ARRAY_LEN(by_priority); i++) {
-        const char *value = find_header(a, by_priority[i]);
+    const char *origin = http_header(c, "Origin");
+    size_t at = (size_t)(link - (const char *)headers->p), end = at + strlen(link) + 1;
+    size_t size =
+        HEAD_BYTES_ADDED + headers->n + (origin != NULL ? HEAD_BYTES_OF_CORS + strlen(origin) : 0);
 
-        sizes[i] = value != NULL ? strlen(by_priority[i]) + strlen(value) + 4 : 0;
-        used -= sizes[i];
-    }
-    size_t budget = used <= HEAD_BYTES_MAX ? HEAD_BYTES_MAX : LARGE_HEAD_BYTES_MAX;
-
-    for (size_t i = 0; i < ARRAY_LEN(by_priority); i++) {
-        if (sizes[i] == 0 || used + sizes[i] <= budget) {
-            used += sizes[i];
-            continue;
-        }
-        const char *name = find_header(a, by_priority[i]) - strlen(by_priority[i]) - 1;
-        size_t at = (size_t)(name - (const char *)a->headers.p), n = sizes[i] - 2;
-
-        a->headers.n -= n;
-        memmove(a->headers.p + at, a->headers.p + at + n, a->headers.n - at);
-    }
+    for (size_t i = 0; i < headers->n; i++)
+        size += headers->p[i] == 0; // each NUL is sent as two bytes: ": " or a line end
+    if (size <= HEAD_BYTES_MAX || size + sizeof brief > HEAD_BYTES_MAX + end - at)
+        return;
+    memcpy(headers->p + at, brief, sizeof brief);
+    memmove(headers->p + at + sizeof brief, headers->p + end, headers->n - end);
+    headers->n -= end - at - sizeof brief;
 }
 
 void reply_refuse_ranges(struct http_call *c)
@@ -171,7 +163,7 @@ void reply_build(struct request *r)
             buf_clear(&a->body);
         }
     }
-    fit_headers(a);
+    fit_link(&r->call);
     if (r->origin != NULL)
         http_answer_header(a, "Content-Type", "%s", a->problem ? problem_type(r) : a->type);
     else

@@ -11,6 +11,7 @@
 
 #include "runtime/api/route_helpers.h"
 #include "runtime/base/err_tag.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/base/trace.h"
@@ -78,7 +79,7 @@ static int check_bounds(const void *call, struct err *e)
     if (http_abandoned(call)) {
         return err_set(e, LEAT_ECANCELED, "the client has left, or the server is stopping");
     }
-    if (now >= r->deadline_ms) {
+    if (now >= r->deadline_ms || fail_switch("no_time_to_replay")) {
         return err_set(e, LEAT_ETIMEDOUT,
                        "the replay takes more than %d s: run `leat why` on the owner's machine, "
                        "without --http",

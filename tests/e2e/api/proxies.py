@@ -34,7 +34,6 @@ JOB = f"""job "j" {{ edition = 4 }}
 from "in" :into(table "t" "id integer primary key, url text, price decimal(10,2)")
 query "links" {{ sql = "select id, url from t", page = "url, id" }}
 query "wide" {{ sql = "select id, url, {WIDE} from t", page = "url, id" }}
-query "none" {{ sql = "select {WIDE} from t where 0" }}
 """
 
 
@@ -79,22 +78,33 @@ class Nginx(unittest.TestCase):
         return pages
 
     def test_pages_with_long_cursors_pass(self) -> None:
-        lengths = [*range(100, 2301, 100), 3]
-        proxy = self.serve(lengths)
-        for query in "links", "wide":
-            self.assertEqual(len(self.read_pages(proxy, query)), len(lengths))
-            for page in self.read_pages(self.server.http, query):
-                self.assertEqual(page.headers["Leat-Position"], f"in:0@{len(lengths) - 1}")
-                size = sum(len(name) + len(value) + 4 for name, value in page.headers.items())
-                self.assertLess(size + len("HTTP/1.1 200 OK\r\n\r\n"), 4096 - 500)
-        for length, page in zip(lengths[:-1], self.read_pages(proxy, "links"), strict=False):
-            self.assertEqual(page.headers["Leat-Types"], "integer;text")
-            self.assertEqual("Link" in page.headers, length <= 1100, length)
-        self.assertEqual(get(proxy, "/q/j/none").json, [])
+        lengths = [*range(100, 1300, 100), *range(1300, 1400, 5), *range(1400, 2701, 100), 3]
+        self.assertEqual(len(self.read_pages(self.serve(lengths), "links")), len(lengths))
+        for page in self.read_pages(self.server.http, "links")[:-1]:
+            whole = f'<?limit=1&after={page.headers["Leat-Next"]}>; rel="next"'
+            size = len("HTTP/1.1 200 OK\r\n\r\n") + sum(
+                len(name) + len(value) + 4 for name, value in page.headers.items())
+            self.assertLessEqual(size, 4096)
+            if page.headers["Link"] != whole:  # only where it had to be shortened
+                self.assertGreater(size - len(page.headers["Link"]) + len(whole), 4096 - 80)
+
+    def test_a_client_that_follows_a_shortened_link_gets_an_error(self) -> None:
+        proxy = self.serve([1500, 1500])
+        link = get(proxy, "/q/j/links?limit=1").headers["Link"]
+        self.assertEqual(link, '<?after=too-long-use-Leat-Next>; rel="next"')
+        refused = get(proxy, "/q/j/links" + link[1:link.index(">")])
+        self.assertEqual(refused.status, 400)
+        self.assertIn("pass Leat-Next", refused.json["error"])
+
+    def test_types_are_sent_beside_any_cursor(self) -> None:
+        self.serve([*range(100, 2000, 200)])
+        for page in self.read_pages(self.server.http, "wide"):
+            self.assertEqual(page.headers["Leat-Types"], "integer;text" + ";decimal(10,2)" * 190)
 
     def test_the_longest_cursor_passes_with_the_documented_setting(self) -> None:
         proxy = self.serve([4080, 4080], "proxy_buffer_size 16k; proxy_buffers 8 16k;")
-        self.assertIn("Link", self.read_pages(proxy, "wide")[0].headers)
+        headers = self.read_pages(proxy, "wide")[0].headers
+        self.assertIn(headers["Leat-Next"], headers["Link"])
 
     def test_control_without_the_budget_nginx_refuses_a_page(self) -> None:
         proxy = self.serve([1500, 1500], fail="headers_without_budget")
@@ -154,6 +164,12 @@ class Framing(unittest.TestCase):
             done = self.ask(response, *words)
             self.assertEqual((done.code != 0, done.out), (True, ""), response)
             self.assertIn("broke off", " ".join(done.err.split()))
+
+    def test_a_response_without_a_body_does_not_wait_for_the_close(self) -> None:
+        for head in b"204 No Content", b"304 Not Modified\r\nContent-Length: 18":
+            done = self.ask(b"HTTP/1.1 " + head + b"\r\n\r\n", closes=False)
+            self.assertEqual((done.code, done.out), (1, ""), head)
+            self.assertIn("JSON", done.err)
 
     def test_malformed_framing_is_an_error(self) -> None:
         chunks = (b"\r\n", b"-2\r\n", b"0x2\r\n", b"2\n[]", b"2\r\n[]]\r\n", b"2\r\r\n[]",

@@ -23,8 +23,8 @@ query "sized" {{ params = {{ n = "integer" }}, sql = "{sized}" }}
 
 
 class Timeouts(unittest.TestCase):
-    def serve(self, edition: int, *args: str) -> Server:
-        s = Server("--topic", "in=2", *args, command="run")
+    def serve(self, edition: int, *args: str, fail: str = "") -> Server:
+        s = Server("--topic", "in=2", *args, command="run", env={"LEAT_FAIL": fail})
         job = JOB.format(edition=edition, endless=ENDLESS, sized=COUNT % "limit :n")
         s.args.append(s.file("j.lua", job))
         return self.enterContext(s)
@@ -50,6 +50,16 @@ class Timeouts(unittest.TestCase):
             self.assertEqual(s.get("/q/j/in_shards?partial=1").json["missing"], [0, 1])
             done = leat("query", "j", "in_shards", "--http", s.http, "--wait", "600000", code=1)
             self.assertIn("ran longer than 20 ms", done.err)
+
+    def test_a_replay_has_the_status_of_the_edition(self) -> None:
+        for edition, status in (4, 408), (5, 422):
+            s = self.serve(edition, fail="no_time_to_replay")
+            s.produce("in", {"id": 1}, key="id")
+            s.settled("j")
+            got = s.request("POST", "/v1/jobs/j/why", {"table": "t", "key": ["1"]})
+            self.assertEqual((got.status, got.json["code"]), (status, "timeout"))
+            done = leat("why", "j", "t", "1", "--http", s.http, "--data", s.data, code=1)
+            self.assertIn("the replay takes more than", done.err)
 
     def test_a_run_on_the_io_thread_that_takes_too_long_is_repeated(self) -> None:
         s = self.serve(5)

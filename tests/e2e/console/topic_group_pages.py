@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """The Topics and Groups pages."""
+import csv
+import json
 import os
 import subprocess
 import sys
@@ -11,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.e2e.console.selenium_browser import ConsoleTest, Keys
 from tests.support.avro_records import Registry, record
 from tests.support.raw_kafka import Connection
-from tests.support.server import Server, binary, main
+from tests.support.server import Server, binary, main, until
 from tests.support.topic_samples import (
     HOSTILE_GROUP,
     HOSTILE_TOPIC,
@@ -63,6 +65,23 @@ class Topics(ConsoleTest):
         b.see("orders:2@151")
         b.see("found 2")
         self.assertEqual([r[2:] for r in self.kafka.records("orders", 2, 151)], [order])
+
+    def test_the_csv_download_is_safe_for_spreadsheets(self) -> None:
+        b, folder = self.browser, self.server.folder
+        create(self.kafka, "sheet")
+        put(self.kafka, "sheet", 0, (b"=1+1", b"{}"))
+        b.open(self.server, "topics/sheet", login=True)
+        b.driver.execute_cdp_cmd(
+            "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
+        texts = {}
+        for name in "CSV", "NDJSON":
+            b.click(f"All as {name}")
+            file = Path(folder, f"sheet.{name.lower()}")
+            texts[name] = until("the download exists", lambda f=file: f.exists() and f.read_text())
+        self.assertEqual(texts["CSV"][0], "\ufeff")
+        rows = csv.DictReader(texts["CSV"][1:].splitlines())
+        self.assertEqual([r["key"] for r in rows], ["'=1+1"])
+        self.assertEqual(json.loads(texts["NDJSON"])["key"], "=1+1")
 
     def test_a_bare_id_as_the_expression_suggests_other_searches(self) -> None:
         b = self.browser
