@@ -368,6 +368,14 @@ int automatic_open(struct server *s, size_t i, struct err *note, struct err *e)
 
 // --- the build ---
 
+static void set_abandoned(struct server *s, struct buf *abandoned, struct bytes outcome)
+{
+    pthread_rwlock_wrlock(&s->lock);
+    buf_clear(abandoned);
+    buf_append_bytes(abandoned, outcome);
+    pthread_rwlock_unlock(&s->lock);
+}
+
 int automatic_accept(struct server *s, size_t i, const struct submission *how, struct err *e)
 {
     struct hosted_job *j = s->jobs[i];
@@ -377,9 +385,9 @@ int automatic_accept(struct server *s, size_t i, const struct submission *how, s
                    (script_code_item(server_newest_plan(j)->code, CODE_ACCEPTED).n == 0 ||
                     rebuild_awaits_answer(j->rebuild) || abandoned->n > 0);
 
-    pthread_rwlock_wrlock(&s->lock);
-    buf_clear(abandoned);
-    pthread_rwlock_unlock(&s->lock);
+    if (!how->is_stored) {
+        set_abandoned(s, abandoned, BYTES_NULL);
+    }
     return accepts ? rebuild_request_switch(j->rebuild, true, false, e) : 0;
 }
 
@@ -432,16 +440,16 @@ bool automatic_abandon(struct server *s, size_t i)
     struct submission how = {.code = buf_bytes(&code), .is_stored = true};
     job->file_has_question = rebuild_awaits_answer(j->rebuild) && !job->shards[shard].is_remote;
     rebuild_write(j->rebuild, REBUILD_UNFINISHED, &outcome);
+    // A command that follows the build must find the outcome as soon as the build is gone.
+    set_abandoned(s, &job->shards[shard].abandoned, buf_bytes(&outcome));
     int rc = failover_hosts(s, i) ? takeover_apply(job->shards[shard].replica, &how, &e)
                                   : server_ask_shard(s, i, &how, &e);
     if (rc == 0) {
         (void)err_wrap(&why, LEAT_ESTOPPED, "the build is abandoned, and the old code runs");
         trace_job(TRACE_ERROR, hosted_job_instance(s->jobs[i]), "%s", why.text);
         server_note_shard(s, i, &why);
-        pthread_rwlock_wrlock(&s->lock);
-        buf_clear(&job->shards[shard].abandoned);
-        buf_append_bytes(&job->shards[shard].abandoned, buf_bytes(&outcome));
-        pthread_rwlock_unlock(&s->lock);
+    } else {
+        set_abandoned(s, &job->shards[shard].abandoned, BYTES_NULL);
     }
     buf_deinit(&code);
     buf_deinit(&outcome);
