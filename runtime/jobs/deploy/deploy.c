@@ -224,8 +224,18 @@ static int inspect_cluster(struct shard_state *s, const struct plan *p, const st
     cluster_check_init(*out, &s->arena, n_nodes + 1);
     add_inputs(*out, p);
     add_inputs(*out, old);
-    return err_wrap(e, cluster_check_run(*out, s->request->external, p->job, p->version, e),
-                    "cannot find out which records the inputs still have");
+    int rc = cluster_check_run(*out, s->request->external, p->job, p->version, e);
+    for (size_t i = 0; i < (*out)->n_topics && rc == 0; i++) {
+        const struct checked_topic *t = &(*out)->topics[i];
+
+        if (t->records < 0) {
+            rc = err_set(e, LEAT_ECONNECT,
+                         "topic %s has a partition whose leader does not respond; repeat the "
+                         "command when it does",
+                         t->name);
+        }
+    }
+    return err_wrap(e, rc, "cannot find out which records the inputs still have");
 }
 
 static int find_losses(struct shard_state *s, struct edit_reach *r, int runs, struct err *e)

@@ -112,8 +112,11 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
     } else if (s->outbox.table == NULL) {
         inspect_topic(&i, data_dir, p);
     }
-    if (jobfile_inputs(before, add_read, &i, NULL) != 0)
-        i.read = i.read_elsewhere = 0;
+    int rc = jobfile_inputs(before, add_read, &i, NULL);
+    if (rc != 0) { // a database that cannot be read now may have read all that is gone
+        i.read = rc == LEAT_ENOTFOUND ? 0 : i.first;
+        i.read_elsewhere = 0;
+    }
     if (s->from_latest) { // a rebuild reads none of the records, whether they are kept or not
         buf_printf(&l->notes, " A rebuild begins at the end of %s (from = \"latest\").\n", i.name);
         return i.read + i.read_elsewhere == 0 ? LOSS_NONE : LOSS_RECORDS;

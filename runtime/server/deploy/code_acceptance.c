@@ -247,6 +247,7 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     }
     if (a->how->action == SUBMISSION_DECIDE) {
         a->may_decide = true;
+        a->gate = commit_gate_retain(shard->gate);
         return 0;
     }
     if (a->how->action == SUBMISSION_CHECK) {
@@ -298,6 +299,33 @@ static void describe(const struct replicated_shard *shard, const struct hosted_j
     }
 }
 
+static int check_term_on_main(struct server *s, void *arg, struct err *e)
+{
+    const struct acceptance *a = arg;
+
+    (void)s;
+    return a->shard->here && a->shard->gate == a->gate
+               ? 0
+               : err_set(e, LEAT_EFENCED, "job %s has moved to another process",
+                         a->shard->instance);
+}
+
+// A decision reads the shard's files, which are complete only while this process owns it.
+static int decide(struct acceptance *a, const struct hosted_job *j, struct err *e)
+{
+    struct server *s = a->shard->server;
+    struct err moved = {0};
+    int rc = automatic_answer(s, j, a->how, a->out, e);
+
+    if (server_on_main(s, check_term_on_main, a, &moved) != 0) {
+        buf_clear(a->out);
+        *e = moved;
+        rc = moved.code;
+    }
+    commit_gate_release(a->gate);
+    return rc;
+}
+
 static int apply(struct replicated_shard *shard, const struct hosted_job *j,
                  const struct submission *how, struct buf *out, struct err *e)
 {
@@ -311,7 +339,7 @@ static int apply(struct replicated_shard *shard, const struct hosted_job *j,
     }
     int rc = server_on_main(shard->server, apply_on_main, &a, e);
     if (rc == 0 && how->action == SUBMISSION_DECIDE) {
-        return a.may_decide ? automatic_answer(shard->server, j, how, out, e) : 0;
+        return a.may_decide ? decide(&a, j, e) : 0;
     }
     if (rc == 0) {
         rc = await_confirmation(&a, e);
