@@ -58,6 +58,8 @@ struct server_options {
     int32_t default_partitions;   // the partitions of a topic that gives no number
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever
     int64_t memory_bytes;         // the memory budget; 0: the default
+    const char **http_origins;    // the origins whose pages may use queries and commands
+    size_t n_http_origins;
 };
 
 // Which jobs are replicated, and how.
@@ -174,6 +176,7 @@ bool replication_options_include(const struct replication_options *o, const char
 // Check and store values that come from leat.lua or from an option. They return 0 or LEAT_ELOAD.
 int settings_set_shards(struct settings *s, struct bytes job, int64_t count,
                         struct err *e) LEAT_CHECKED;
+int settings_check_origin(struct bytes origin, struct err *e) LEAT_CHECKED;
 int settings_parse_session_timeout(struct bytes text, int64_t *ms, struct err *e) LEAT_CHECKED;
 int settings_parse_node_timeout(struct bytes text, int64_t *ms, struct err *e) LEAT_CHECKED;
 

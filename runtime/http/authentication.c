@@ -7,6 +7,8 @@
 //   2. the cookie of an open console session
 //   3. a client certificate
 //
+// A page of another origin (login/cors.c) can use only the first.
+//
 // A wrong Authorization header never falls back to a cookie, a certificate or User:ANONYMOUS. The
 // exception is a server without authentication, which ignores a header that it cannot use.
 #include <arpa/inet.h>
@@ -181,13 +183,13 @@ bool authenticate(struct request *r)
     bool done = true;
 
     begin_as_stranger(r);
-    if (r->caller.open ? c->route == NULL : access_is_cross_origin(c))
+    if (r->caller.open ? c->route == NULL : cors_forbids(c))
         return true;
     credential_header_parse(http_header(c, "Authorization"), &h);
     if (h.scheme == CREDENTIAL_BEARER && accept_bearer(r, h.secret))
         return true;
     if (h.scheme == CREDENTIAL_ABSENT || r->caller.open) {
-        if (!accept_session(r))
+        if ((r->cors != CORS_ALLOWED || fail_switch("cors_accepts_cookies")) && !accept_session(r))
             accept_certificate(r);
         done = !r->login.awaits_session;
     } else if (h.scheme == CREDENTIAL_BASIC) {

@@ -8,7 +8,7 @@
 //
 //   every request          an allowed Host; for a probe, also any IP address                   421
 //   with a credential, or  no header that indicates a cross-origin request                     403
-//   not GET or HEAD
+//   not GET or HEAD        (for the exceptions, see login/cors.c)
 //   unless the scope is    a credential (authentication.c); on a server without                401
 //   none                   authentication, only for the guarded scopes
 //                          the route's scope, and its permission on the resource (caller.c)    403
@@ -342,8 +342,10 @@ void access_check(struct http_call *c)
         (http_header(c, "Origin") != NULL || http_header(c, "Sec-Fetch-Site") != NULL))
         http_answer_problem(&c->answer, 403, NULL,
                             "this route does not accept changes from a browser");
-    else if (access_is_cross_origin(c))
-        http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
+    else if (cors_forbids(c))
+        http_answer_problem(&c->answer, 403, NULL,
+                            "cross-origin requests are not allowed, except named queries and "
+                            "commands from the origins in http_origins");
     else if (scope != SCOPE_NONE && depends_on_metadata(c->caller) &&
              http_is_outdated(c->server, NULL, 0))
         refuse_outdated(c);

@@ -129,6 +129,14 @@ struct held_response {
     int64_t until_ms; // the deadline once the response is held, and 0 before
 };
 
+// What CORS means for a request (login/cors.c).
+enum cors_state {
+    CORS_NONE,       // the server lists no origins, or the route is not for applications
+    CORS_NOT_LISTED, // the route is, but the request is not from a listed origin
+    CORS_ALLOWED,
+    CORS_PREFLIGHT, // an accepted preflight; it has its response, and no route
+};
+
 struct request {
     struct http_call call;
     struct http_listener *listener;
@@ -137,6 +145,7 @@ struct request {
     int fd;                            // -1 if the request has an origin
     struct registry *registry;         // the schema registry that the request is for, or NULL
     enum request_state state;
+    enum cors_state cors;
     bool has_nul; // the path contains %00, which would truncate it
     // The undecoded path, if it contains %2F. On a registry's port it is always set, and includes
     // the query string.
@@ -260,6 +269,15 @@ bool access_query(struct http_call *c, const char *job);
 bool access_is_cross_origin(const struct http_call *c);
 // Returns whether the Origin is https, as it also is through a proxy that terminates TLS.
 bool call_has_tls_origin(const struct http_call *c);
+
+// Sets the response if the request is a preflight from a listed origin, and returns whether it is
+// (login/cors.c). It precedes authentication, since a preflight has no credential.
+bool cors_answer_preflight(struct request *r);
+// Sets r->cors for any other request, after routing.
+void cors_classify(struct request *r);
+// Returns whether the request is cross-origin, and CORS does not allow it.
+bool cors_forbids(const struct http_call *c);
+void cors_add_headers(struct MHD_Response *to, const struct request *r);
 
 // Copies what a stream needs to repeat the checks of its request. Returns NULL if their result
 // cannot change. The caller frees it with heap_free.

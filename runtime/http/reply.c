@@ -45,7 +45,7 @@ static void add_headers(struct MHD_Response *to, const struct request *r)
     const struct http_answer *a = &r->call.answer;
     const struct mhd *m = mhd_of(r);
 
-    if (a->status != MHD_HTTP_NOT_MODIFIED)
+    if (a->status != MHD_HTTP_NOT_MODIFIED && r->cors != CORS_PREFLIGHT)
         m->add_response_header(to, "Content-Type", a->problem ? problem_type(r) : a->type);
     m->add_response_header(to, "X-Content-Type-Options", "nosniff");
     m->add_response_header(to, "Cache-Control", "no-cache");
@@ -55,6 +55,7 @@ static void add_headers(struct MHD_Response *to, const struct request *r)
         m->add_response_header(to, "X-Frame-Options", "DENY");
         m->add_response_header(to, "Referrer-Policy", "no-referrer");
     }
+    cors_add_headers(to, r);
     if (r->stream != NULL) {
         m->add_response_header(to, "Connection", "close");
         m->add_response_header(to, "X-Accel-Buffering", "no"); // nginx would buffer the events

@@ -262,19 +262,23 @@ static bool request_begin(struct request *r, const char *url, const char *verb, 
     char authority[256];
 
     request_begin_reading(r, verb, target_path(url, authority, sizeof authority));
+    if (c->server->config.unavailable == NULL && !access_host(c, authority, version))
+        return true;
+    if (cors_answer_preflight(r))
+        return true;
     if (c->server->config.unavailable != NULL) {
+        cors_classify(r);
         http_answer_problem(&c->answer, 503, NULL, "%s", c->server->config.unavailable);
         http_answer_header(&c->answer, "Retry-After", "1");
         return true;
     }
-    if (!access_host(c, authority, version))
-        return true;
     if (r->registry != NULL)
         registry_route_find(c);
     else if (r->has_nul)
         http_answer_problem(&c->answer, 404, NULL, "the path contains a NUL");
     else
         dispatch_find(c);
+    cors_classify(r);
     if (!authenticate(r) && password_login_begin(r))
         return false;
     access_check(c);
@@ -307,11 +311,17 @@ static enum MHD_Result request_end_headers(struct request *r)
     return mhd_of(r)->queue_response(r->connection, (unsigned)r->call.answer.status, r->response);
 }
 
+// Returns whether the request has its response already, so that no handler runs.
+static bool is_decided(const struct request *r)
+{
+    return r->call.answer.problem || r->cors == CORS_PREFLIGHT;
+}
+
 void request_add_body(struct request *r, const char *body, size_t n)
 {
     struct http_call *c = &r->call;
 
-    if (c->answer.problem || call_is_read(c))
+    if (is_decided(r) || call_is_read(c))
         return;
     bool open = !http_scope_is_guarded(c->route->scope);
     atomic_size_t *budget = body_budget(r);
@@ -391,7 +401,7 @@ static bool request_suspend(struct request *r)
 
 bool request_dispatch(struct request *r, bool may_inline)
 {
-    if (!r->call.answer.problem && !(may_inline && request_answer_quickly(r)) && request_suspend(r))
+    if (!is_decided(r) && !(may_inline && request_answer_quickly(r)) && request_suspend(r))
         return true;
     reply_build(r);
     return false;

@@ -22,6 +22,8 @@ struct http_config {
     const struct listener_list *listeners; // replaces `host` and `port` unless NULL; it is copied
     const char *const *hosts; // names allowed in Host besides localhost, 127.0.0.1, ::1 and `host`
     size_t n_hosts;
+    const char *const *origins; // those whose pages may use queries and commands (login/cors.c)
+    size_t n_origins;
     const char *token;                      // gives the right to change things; NULL: nobody has it
     const struct http_route *const *routes; // ends with NULL; the first that fits is taken
     const char *unavailable;                // if set, every request gets 503 with this message

@@ -333,6 +333,8 @@ static struct http_server *make_http(struct server *s)
     struct http_config h = {.listeners = &s->config.http,
                             .hosts = s->config.http_hosts,
                             .n_hosts = s->config.n_http_hosts,
+                            .origins = s->config.options.http_origins,
+                            .n_origins = s->config.options.n_http_origins,
                             .token = s->token,
                             .audit = s->config.audit,
                             .routes = s->config.api->routes,

@@ -16,6 +16,8 @@ struct http_server *startup_port_open(const struct server_config *c)
     }
     struct http_server *port = http_new(&(struct http_config){
         .listeners = &c->http,
+        .origins = c->options.http_origins,
+        .n_origins = c->options.n_http_origins,
         .routes = no_routes,
         .unavailable = "this node is starting, and has not joined its cluster yet: `leat nodes "
                        "status` on its machine shows what it waits for"});

@@ -2,7 +2,12 @@
 //
 // Parses the settings of leat.lua for listeners, TLS and authentication. Only the form of each
 // value is checked here; runtime/server/listener_policy.c checks their combination.
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
 #include "runtime/base/datetime.h"
+#include "runtime/base/host_port_address.h"
 #include "runtime/base/suggest.h"
 #include "scripts/config/settings_reader.h"
 
@@ -196,6 +201,76 @@ int settings_read_listeners(struct loading *x, void *into, const struct value *v
     return rc;
 }
 
+// --- http_origins ---
+
+enum { ORIGIN_SIZE = 256 };
+
+// Writes the origin of a URL as browsers send it (RFC 6454): in lower case, and without a default
+// port. Applications in a web view have schemes of their own. Returns false if there is no origin.
+static bool serialize_origin(struct bytes url, char out[ORIGIN_SIZE])
+{
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (url.n >= ORIGIN_SIZE)
+        return false;
+    for (size_t i = 0; i < url.n; i++) {
+        if (url.p[i] <= ' ' || url.p[i] > '~')
+            return false;
+        out[i] = (char)tolower(url.p[i]);
+    }
+    out[url.n] = 0;
+    char *authority = out + strspn(out, "abcdefghijklmnopqrstuvwxyz0123456789+-.");
+    if (authority == out || strncmp(authority, "://", strlen("://")) != 0)
+        return false;
+    authority += strlen("://");
+    authority[strcspn(authority, "/?#")] = 0;
+    int usual = strstr(out, "https://") == out ? 443 : strstr(out, "http://") == out ? 80 : 0;
+    if (address_parse(authority, host, &port, usual) != 0)
+        return false;
+    struct address address = address_text(host, port);
+    if (port == usual)
+        *strrchr(address.text, ':') = 0;
+    size_t room = ORIGIN_SIZE - (size_t)(authority - out);
+    return (size_t)snprintf(authority, room, "%s", address.text) < room;
+}
+
+int settings_check_origin(struct bytes origin, struct err *e)
+{
+    char sent[ORIGIN_SIZE];
+
+    if (origin.n > 0 && memchr(origin.p, '*', origin.n) != NULL)
+        return err_set(e, LEAT_ELOAD, "\"%.*s\" has a wildcard: list each origin",
+                       BYTES_FMT(origin));
+    if (!serialize_origin(origin, sent))
+        return err_set(e, LEAT_ELOAD,
+                       "\"%.*s\" is not an origin: write the page's scheme, host and port in "
+                       "ASCII, as in \"http://localhost:5173\"",
+                       BYTES_FMT(origin));
+    if (!bytes_eq_str(origin, sent))
+        return err_set(e, LEAT_ELOAD, "\"%.*s\" is not an origin as browsers send it: write \"%s\"",
+                       BYTES_FMT(origin), sent);
+    return 0;
+}
+
+static int read_origins(struct loading *x, void *into, const struct value *v)
+{
+    struct value_array list = as_list(v);
+    struct server_options *o = into;
+
+    o->http_origins = arena_alloc(&x->out->arena, (list.n + 1) * sizeof *o->http_origins);
+    for (o->n_http_origins = 0; o->n_http_origins < list.n; o->n_http_origins++) {
+        const struct value *item = &list.items[o->n_http_origins];
+
+        if (item->type != VALUE_TEXT)
+            return refuse(x, "must be a list of origins, as in { \"https://app.example\" }");
+        if (settings_check_origin(item->s, x->e) != 0)
+            return LEAT_ELOAD;
+        o->http_origins[o->n_http_origins] = (const char *)arena_copy(&x->out->arena, item->s).p;
+    }
+    return 0;
+}
+
 // --- the rows ---
 
 #define IN(field) offsetof(struct settings, field)
@@ -227,6 +302,11 @@ static const struct server_setting rows[] = {
      .term = {"listen.NAME.insecure", "boolean",
               .about = "Allows a non-loopback listener to lack TLS or authentication.",
               .example = "listen = { http = { at = \"127.0.0.1:8080\", insecure = false } }"}},
+    {read_origins, IN(server),
+     .term = {"http_origins", "string[]",
+              .about = "The origins whose pages may run named queries and send commands from a "
+                       "browser (CORS). `--http-origin` replaces them.",
+              .example = "http_origins = { \"https://app.example\", \"http://localhost:5173\" }"}},
     {read_tls, IN(tls),
      .term = {"tls", "table",
               .about = "The certificate of the listeners that use TLS. A path `credential:NAME` "

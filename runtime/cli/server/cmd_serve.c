@@ -362,6 +362,8 @@ static int run_run(struct args *a)
          "the address advertised to clients (the one they connected to)"},                         \
         {"--http-listen", 0, "HOST:PORT", "the address for queries and metrics (127.0.0.1:8080)"}, \
         {"--http-host", 0, "NAME", "a host name to accept besides localhost; repeatable"},         \
+        {"--http-origin", 0, "ORIGIN",                                                             \
+         "let pages of this origin use queries and commands; repeatable"},                         \
         {"--registry-listen", 0, "HOST:PORT",                                                      \
          "the address of the schema registry (127.0.0.1:8081), or none"},                          \
         {"--topic", 't', "NAME=PARTITIONS", "create this topic at startup; repeatable"},           \

@@ -271,6 +271,20 @@ static void allow_hosts(const struct args *a, struct serve_settings *s)
     c->http_hosts = hosts;
 }
 
+// Replaces the origins of leat.lua by those of --http-origin, if there are any.
+static int choose_origins(const struct args *a, struct serve_settings *s, struct err *e)
+{
+    const char **origins = arena_alloc(&s->arena, (COMMAND_VALUES_MAX + 1) * sizeof *origins);
+
+    for (size_t i = 0; (origins[i] = args_nth(a, "--http-origin", i)) != NULL; i++) {
+        if (settings_check_origin(bytes_str(origins[i]), e) != 0)
+            return err_wrap(e, e->code = LEAT_EUSAGE, "--http-origin");
+        s->file.server.http_origins = origins;
+        s->file.server.n_http_origins = i + 1;
+    }
+    return 0;
+}
+
 static bool names_own_registry(const struct settings *f)
 {
     return f->registry_listen.n > 0 && strcmp(f->registry_listen.at[0].address, "none") != 0;
@@ -409,6 +423,8 @@ static int options(const struct args *a, struct serve_settings *s, struct err *e
 
     if (rc == 0)
         rc = choose_registry(s, e);
+    if (rc == 0)
+        rc = choose_origins(a, s, e);
     if (rc == 0)
         rc = choose_memory(a, &s->file.server.memory_bytes, e);
     for (size_t i = 0; rc == 0 && (text = args_nth(a, "--topic", i)) != NULL; i++)
