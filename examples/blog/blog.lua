@@ -1,5 +1,9 @@
--- The back end of a blogging site. `me` is the id of the signed-in user, which the site's gateway supplies.
+-- The back end of a blogging site.
 job "blog" { edition = 5 }
+
+-- `allow = "users"` opens a command or a query to signed-in users. Their token's claim `sub` then fills the
+-- parameter `me`, so nobody can act as another. A back end with a token of leat's own passes `me` itself.
+local as_me = { me = "sub" }
 
 local users = table "users" [[ id text primary key, name text not null collate nocase unique, bio text ]]
 local follows = table "follows" [[
@@ -14,7 +18,7 @@ local articles = table "articles" [[
   body      text not null,
   published time not null,
   edited    time
-]] { index = { "published desc, slug", "author" } }
+]] { index = { "published desc, slug", "author" }, search = { "title", "body" } }
 local tags = table "tags" [[
   slug text references articles on delete cascade,
   tag  text,
@@ -42,13 +46,16 @@ end
 local user = entity "user" {}
 
 user:command "register" { path = "/users", create = true, params = { name = "text", bio = "text?" },
+  allow = "users", claims = { id = "sub" },
   decide = function(c, s, ctx) ctx:event("Registered", c) end }
 user:command "rename" { path = "/users/:id/rename", params = { me = "text", name = "text" },
+  allow = "users", claims = as_me,
   decide = function(c, s, ctx)
     if c.me ~= ctx.key then ctx:reject "not_yours" end
     ctx:event("Renamed", { name = c.name })
   end }
 user:command "follow" { path = "/users/:id/follow", params = { me = "text", on = "bool = true" },
+  allow = "users", claims = as_me,
   decide = function(c, s, ctx)
     require_user(c, ctx)
     if c.me == ctx.key then ctx:reject "yourself" end
@@ -82,6 +89,7 @@ end
 
 article:command "publish" { path = "/articles", create = true,
   params = { me = "text", title = "text", body = "text", tags = { "text" } },
+  allow = "users", claims = as_me,
   decide = function(c, s, ctx)
     require_user(c, ctx)
     if ctx.key == "feed" or not ctx.key:match "^[%l%d-]+$" then ctx:reject "bad_slug" end
@@ -92,11 +100,13 @@ article:command "publish" { path = "/articles", create = true,
 -- Declares a command that a user sends to an existing article.
 local function action(name, params, decide)
   params.me = "text"
-  article:command(name, { path = "/articles/:id/" .. name, params = params, decide = function(c, s, ctx)
-    require_user(c, ctx)
-    if s.deleted then ctx:reject "deleted" end
-    decide(c, s, ctx)
-  end })
+  article:command(name, { path = "/articles/:id/" .. name, params = params,
+    allow = "users", claims = as_me,
+    decide = function(c, s, ctx)
+      require_user(c, ctx)
+      if s.deleted then ctx:reject "deleted" end
+      decide(c, s, ctx)
+    end })
 end
 action("edit", { title = "text", body = "text", tags = { "text" } }, function(c, s, ctx)
   if c.me ~= s.author then ctx:reject "not_yours" end
@@ -143,28 +153,38 @@ view "cards" [[
   from articles a join users u on u.id = a.author
 ]]
 
-query "profile" { path = "/users/:name", params = { name = "text", me = "text?" }, one = true, sql = [[
+query "profile" { path = "/users/:name", params = { name = "text", me = "text?" }, one = true,
+  allow = "users", claims = as_me, sql = [[
   select id, name, bio, (select count(*) from follows where author = users.id) as followers,
          exists (select 1 from follows where author = users.id and reader = :me) as followed
   from users where name = :name ]] }
 
-query "latest" { path = "/articles", params = { tag = "text?" }, page = "published desc, slug", sql = [[
+query "latest" { path = "/articles", params = { tag = "text?" }, page = "published desc, slug",
+  allow = "users", sql = [[
   select * from cards where :tag is null or slug in (select slug from tags where tag = :tag) ]] }
 
-query "feed" { path = "/articles/feed", params = { me = "text" }, page = "published desc, slug", sql = [[
+query "feed" { path = "/articles/feed", params = { me = "text" }, page = "published desc, slug",
+  allow = "users", claims = as_me, sql = [[
   select c.* from cards c join articles a using (slug) join follows f on f.author = a.author
   where f.reader = :me ]] }
 
-query "article" { path = "/articles/:slug", params = { slug = "text", me = "text?" }, one = true, sql = [[
+query "article" { path = "/articles/:slug", params = { slug = "text", me = "text?" }, one = true,
+  allow = "users", claims = as_me, sql = [[
   select c.*, a.body, a.edited, exists (select 1 from likes where slug = :slug and reader = :me) as liked
   from cards c join articles a using (slug) where slug = :slug ]] }
 
-query "comments" { path = "/articles/:slug/comments", params = { slug = "text" }, page = "number", sql = [[
+query "comments" { path = "/articles/:slug/comments", params = { slug = "text" }, page = "number",
+  allow = "users", sql = [[
   select c.number, c.body, c.written, json_object('id', u.id, 'name', u.name) as author
   from comments c join users u on u.id = c.author where c.slug = :slug ]] }
 
-query "popular_tags" { path = "/tags", sql = "select * from tag_counts order by articles desc, tag limit 10" }
+query "popular_tags" { path = "/tags",
+  allow = "users", sql = "select * from tag_counts order by articles desc, tag limit 10" }
 
+query "find" { path = "/search", params = { q = "text" },
+  allow = "users", sql = "select slug, title, excerpt from search('articles', :q) order by rank, slug limit 10" }
+
+-- Without `allow`, the export is closed to end users.
 query "archive" { rows = "all", sql = [[
   select a.slug, u.name as author, a.title, a.published, (select count(*) from likes l where l.slug = a.slug) as likes
   from articles a join users u on u.id = a.author order by a.slug ]] }

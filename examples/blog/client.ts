@@ -81,5 +81,9 @@ for (const { tag, articles } of read(await api.GET("/tags"))) {
     console.log("tag:", tag, articles.toFixed(), cards.map((card) => card.slug).join(", "));
 }
 
+for (const { slug, excerpt } of read(await api.GET("/search", { params: { query: { q: "wait lon" } } }))) {
+    console.log("found:", slug, excerpt);
+}
+
 const csv = read(await api.GET("/q/blog/archive.csv", { parseAs: "text" }));
 console.log("export:", csv.trim().split("\n").map((line) => line.split(",")[0]).join(", "));

@@ -5,6 +5,7 @@ leat_outside_tests(console sql_data_page.py assets.py layout_and_overview.py emp
                    job_pages.py topic_group_pages.py dlq_outbox_pages.py schemas_page.py
                    login_and_origins.py replicated_shards.py topology_and_entities.py
                    counts_and_commands.py large_results.py automatic_versions_page.py)
+leat_outside_test(console_blog_site blog_site.py)
 leat_outside_test(manual_site manual_site.py TIER optimised)
 leat_outside_test(console_sql_data_page@long sql_data_page.py -k no_gap ENV LEAT_COMMITS=10000
                   TIER soak)
