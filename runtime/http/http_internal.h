@@ -119,6 +119,7 @@ struct password_login_state {
     int64_t due_ms; // the end of the delay in progress, or 0; guarded by the server's lock
     bool delayed, checked;
     bool awaits_session; // the cookie's session may not have reached this node yet
+    bool awaits_keys;    // jwt_verify has returned LEAT_EAGAIN; `authenticate` is called again
     bool given_up;       // the request has been answered with 503
 };
 

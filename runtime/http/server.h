@@ -11,6 +11,7 @@
 
 struct audit;
 struct authorizer;
+struct jwt_verifier;
 struct login_throttle;
 struct password_checker;
 struct registry;
@@ -35,6 +36,7 @@ struct http_config {
     struct authorizer *authorizer;      // tokens and ACLs; NULL: only `token` is accepted
     struct password_checker *passwords; // NULL: Basic authentication is refused
     struct login_throttle *throttle;    // required with `passwords`
+    struct jwt_verifier *jwt;           // verifies end users; NULL without `auth.jwt`
     const char *spool_dir;              // the directory for the unnamed files of exports
     void *app;
 };
