@@ -65,7 +65,7 @@ static int select_parked(struct db_stmt *s, const struct command_lookup *q, stru
     int rc;
 
     while ((rc = db_next(s, e)) == 1 && db_column_int(s, 1) >= q->offset) {
-        if (db_column_int(s, 1) != q->offset &&
+        if ((db_column_int(s, 1) != q->offset || q->only_own) &&
             !command_has_key(db_column_blob(s, 2), q->user, q->key, a))
             continue;
         *out = (struct command_result){.status = COMMAND_FAILED,

@@ -517,6 +517,9 @@ static const struct setting command_rows[] = {
     {DERIVED("decide", FN, decide)},
     SETTING_LINE(struct plan_command),
     {DERIVED("defaults", VALUE, defaults)},
+    // These decide only who may send the command. The plan's JSON has them in `open_commands`.
+    {DERIVED("allow", TEXT, access.allow) | SETTING_WHEN | SETTING_UNSTORED},
+    {DERIVED("claims", VALUE, access.claims) | SETTING_WHEN | SETTING_UNSTORED},
     {0},
 };
 
@@ -538,6 +541,15 @@ static const struct setting settings[] = {
      .about = "An HTTP path for POST requests. `:id` in it is the entity's id, and any other "
               "`:name` is a parameter.",
      .example = ENTITY_EXAMPLE("", " path = \"/accounts\",", ENTITY_EXAMPLE_DECIDE)},
+    {SPELLING("allow"), .type = "\"users\"",
+     .about = "`\"users\"` opens the command to every end user who has logged in with a JWT. "
+              "`ctx.user` is then `Jwt:` and the claim `sub`.",
+     .example = ENTITY_EXAMPLE("", " allow = \"users\",", ENTITY_EXAMPLE_DECIDE)},
+    {SPELLING("claims"), .type = "table<string, string>",
+     .about = "With `allow`: the parameters that come from an end user's token, each with the name "
+              "of its claim. `id` is the entity's id. Other callers pass them as usual.",
+     .example = ENTITY_EXAMPLE("", "\n  allow = \"users\", claims = { id = \"sub\" },",
+                               ENTITY_EXAMPLE_DECIDE)},
     {SETTING("commands_topic", TEXT, struct plan_commands, commands_topic),
      .flags = SETTING_DERIVED},
     {SETTING("events_topic", TEXT, struct plan_commands, events_topic), .flags = SETTING_DERIVED},

@@ -469,6 +469,7 @@ void differences_find(const struct sketch *was, const struct sketch *is, struct 
     find_list(&f, &(struct list){"views", "view"});
     find_materialized_views(&f);
     find_list(&f, &(struct list){"queries", "query"});
+    find_list(&f, &(struct list){"open_commands", "end users' access to command"});
     find_list(&f, &(struct list){"mirrors", "mirror"});
     find_settings(&f);
     find_edition(&f);

@@ -7,12 +7,15 @@
 #include "runtime/api/command_waiters.h"
 #include "runtime/api/route_helpers.h"
 #include "runtime/base/clock_jump.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/http_escape.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
 #include "runtime/http/command_paths.h"
+#include "runtime/http/end_users.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/plan/entities/command_caller.h"
+#include "runtime/plan/plan_access.h"
 
 enum { WAIT_MS = 5000, WAIT_MS_MAX = 60000 };
 
@@ -232,42 +235,17 @@ static struct bytes read_key(struct http_call *c)
     return arena_copy(&c->arena, bytes_str(random));
 }
 
-// Converts a path segment to its parameter's type. If that fails, the validation reports it.
-static struct value value_of_segment(const struct type *t, struct bytes text, struct arena *a)
-{
-    struct value v;
-
-    if (t != NULL && (t->kind == TYPE_BOOL || type_is_number(t)) && t->kind != TYPE_DECIMAL &&
-        value_decode(FORMAT_JSON, text, a, &v, NULL) == 0) {
-        return v;
-    }
-    return value_text(text);
-}
-
 // Adds a parameter from the path to the object of the body, which must not have it too.
 static int add_param(struct entity_command *command, const struct route_param *p, struct arena *a,
                      struct err *e)
 {
-    const struct type *declared = command->declared->params.type;
-    size_t n = value_count(&command->params) + 1;
-    struct value_object *all = arena_alloc(a, sizeof *all);
-    struct value_iter it;
-    int rc = 0;
+    struct value v = command_param_of_text(command->declared, p->name, p->text, a);
+    int rc = params_add(&command->params, p->name, v, a, e);
 
-    *all = (struct value_object){.names = arena_alloc(a, (n + 1) * sizeof *all->names),
-                                 .values = arena_alloc(a, (n + 1) * sizeof *all->values)};
-    value_iter_init(&it, &command->params, a);
-    while (n > 1 &&
-           (rc = value_iter_token(&it, &all->names[all->n], &all->values[all->n], e)) == 1) {
-        if (bytes_eq(all->names[all->n++], p->name)) {
-            return err_set(e, LEAT_EINVAL, "%.*s is a part of the path: omit it from the body",
-                           BYTES_FMT(p->name));
-        }
+    if (rc == LEAT_EEXISTS) {
+        return err_set(e, LEAT_EINVAL, "%.*s is a part of the path: omit it from the body",
+                       BYTES_FMT(p->name));
     }
-    all->names[all->n] = p->name;
-    all->values[all->n++] =
-        value_of_segment(declared != NULL ? type_member(declared, p->name) : NULL, p->text, a);
-    command->params = (struct value){.type = VALUE_OBJECT, .object = all};
     return rc;
 }
 
@@ -296,7 +274,9 @@ static int read_params(struct http_call *c, struct entity_command *command, stru
             TRY(add_param(command, &m.params[i], &c->arena, e));
         }
     }
-    return 0;
+    return c->caller->kind == CALLER_END_USER
+               ? command_add_claims(command, &c->caller->claims, &c->arena, e)
+               : 0;
 }
 
 static int refuse_name(const struct plan_commands *all, const char *job, const char *name,
@@ -350,12 +330,28 @@ static int read_lookup(struct command_call *x, const struct plan_commands *all, 
     q->offset = http_int(x->call, "offset", -1);
     q->fingerprint = http_int(x->call, "fingerprint", -1);
     q->has_fingerprint = q->fingerprint >= 0;
+    q->only_own = x->call->caller->kind == CALLER_END_USER;
     return 0;
 }
 
 struct command_handler {
     int (*read)(struct command_call *x, const struct plan_commands *all, struct err *e);
 };
+
+// Returns whether the caller is an end user to whom the plan opens neither the requested command
+// nor, for a result, any command. `plan` may be NULL.
+static bool is_closed(struct http_call *c, const struct plan *plan)
+{
+    if (c->caller->kind != CALLER_END_USER) {
+        return false;
+    }
+    const char *name = http_text(c, "command");
+    if (plan == NULL || name == NULL) {
+        return plan == NULL || !plan_opens_commands(plan);
+    }
+    const struct plan_command *command = plan_command_find(plan_commands(plan), bytes_str(name));
+    return command == NULL || command->access.allow == NULL;
+}
 
 // Validates the request, and reserves room for it to wait. Writes no response.
 static int prepare(struct command_call *x, const struct plan *plan, struct err *e)
@@ -404,7 +400,7 @@ static bool try_async(struct http_call *c)
     struct http_job *j = http_job_find_shard(c->server, http_text(c, "job"), 0);
     struct command_call *x = command_call_new(c, true);
     struct err e;
-    bool is_ready = j != NULL && prepare(x, j->plan, &e) == 0;
+    bool is_ready = j != NULL && !is_closed(c, j->plan) && prepare(x, j->plan, &e) == 0;
 
     http_job_release(j);
     if (is_ready && !http_call_suspend(c)) {
@@ -425,6 +421,11 @@ static void handle(struct http_call *c)
     struct err e = {0};
     int rc = 0;
 
+    if (is_closed(c, j != NULL ? j->plan : NULL) && (j == NULL || !j->placeholder)) {
+        hosted_job_release(j);
+        end_user_refuse(c);
+        return;
+    }
     if (j == NULL) {
         rc = err_set(&e, LEAT_ENOTFOUND, "no job %.250s runs here; `leat status` lists the jobs",
                      job);
@@ -437,6 +438,8 @@ static void handle(struct http_call *c)
     if (rc == 0) {
         http_call_defer(c);
         command_waiters_start(&x->waiter);
+    } else if (e.tag == ERR_TAG_DENIED) {
+        end_user_failed(c, &e);
     } else if (rc == LEAT_ESCHEMA || rc == LEAT_ENUMBER || rc == LEAT_EDECODE) {
         http_answer_problem(&c->answer, 400, "body", "%s", e.text);
     } else {
@@ -463,6 +466,7 @@ const struct http_route route_command = {
     .params = {WAIT_PARAM},
     .other_status = COMMAND_PENDING,
     .raw_body = true,
+    .for_users = true,
     .handle = handle,
     .try_async = try_async,
     .arg = &(const struct command_handler){read_command}};
@@ -483,5 +487,6 @@ const struct http_route route_command_result = {
                 HTTP_OPTIONAL},
                WAIT_PARAM},
     .other_status = COMMAND_PENDING,
+    .for_users = true,
     .handle = handle,
     .arg = &(const struct command_handler){read_lookup}};

@@ -29,6 +29,7 @@ enum err_tag {
     ERR_TAG_TOPIC_NOT_READ,  // a position names a topic that the job does not read
     ERR_TAG_UNREPLICATED,    // a writer must pause: too many of its commits are unconfirmed
     ERR_TAG_CHANGE_REFUSED,  // a change to a job cannot be applied; the message names the job file
+    ERR_TAG_DENIED,          // an end user may not use a query or command (plan_access.h)
 };
 
 // Writes the text of `e`, whose code is set. A text that is too long loses its middle, so that its

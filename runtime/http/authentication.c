@@ -3,7 +3,7 @@
 // Authentication: finds the caller of a request from its headers, before the body is read. The
 // first of these that the request has decides:
 //
-//   1. Authorization: Bearer with the token of admin.json or a stored token, or Basic
+//   1. Authorization: Bearer with the token of admin.json, a stored token or a JWT; or Basic
 //   2. the cookie of an open console session
 //   3. a client certificate
 //
@@ -65,6 +65,36 @@ static bool accept_bearer(struct request *r, struct bytes text)
     caller->kind = CALLER_TOKEN;
     principal_init_token(&caller->principal, &caller->token, r->address);
     return true;
+}
+
+// Returns whether the request may come from an end user. A public route ignores the JWT.
+static bool accepts_jwt(const struct request *r)
+{
+    const struct http_route *route = r->call.route;
+
+    return r->call.server->config.jwt != NULL && !r->listener->config.token_only &&
+           (route == NULL || route->scope != SCOPE_NONE);
+}
+
+// Returns false if the request must wait for the identity provider's keys.
+static bool accept_jwt(struct request *r, struct bytes token)
+{
+    struct jwt_user user;
+    struct err e = {0};
+    int rc =
+        jwt_verify(r->call.server->config.jwt, token, r->began_ns / 1000000, &r->claims, &user, &e);
+
+    r->login.awaits_keys = rc == LEAT_EAGAIN;
+    if (rc == 0) {
+        caller_set_end_user(&r->caller, &user, r->address);
+    } else if (rc == LEAT_ECONNECT) {
+        r->login.given_up = true;
+        http_answer_problem(&r->call.answer, 503, "keys-unreachable", "%s", e.text);
+        http_answer_header(&r->call.answer, "Retry-After", "1");
+    } else if (rc != LEAT_EAGAIN) {
+        authentication_failed(r, "JWT", arena_strdup(&r->claims, e.text));
+    }
+    return !r->login.awaits_keys;
 }
 
 static bool accepts_passwords(const struct request *r)
@@ -184,6 +214,8 @@ bool authenticate(struct request *r)
     if (r->caller.open ? c->route == NULL : access_is_cross_origin(c))
         return true;
     credential_header_parse(http_header(c, "Authorization"), &h);
+    if (h.scheme == CREDENTIAL_BEARER && c->server->config.jwt != NULL && jwt_has_form(h.secret))
+        return !accepts_jwt(r) || accept_jwt(r, h.secret);
     if (h.scheme == CREDENTIAL_BEARER && accept_bearer(r, h.secret))
         return true;
     if (h.scheme == CREDENTIAL_ABSENT || r->caller.open) {

@@ -12,6 +12,7 @@
 //   unless the scope is    a credential (authentication.c); on a server without                401
 //   none                   authentication, only for the guarded scopes
 //                          the route's scope, and its permission on the resource (caller.c)    403
+//                          for an end user instead, a route with `for_users` (end_users.h)     403
 //   all but GET and HEAD   a Content-Type that a form cannot send                              415
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -22,6 +23,7 @@
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/http/end_users.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/io/tls.h"
 
@@ -205,6 +207,10 @@ static void refuse(struct http_call *c, enum http_permission permission, struct 
     const char *scope = token_scope_name(rule->scope);
     bool is_token = c->caller->kind == CALLER_TOKEN;
 
+    if (c->caller->kind == CALLER_END_USER) {
+        end_user_refuse(c);
+        return;
+    }
     if (shown.n > NAME_SHOWN_MAX)
         shown.n = bytes_utf8_prefix(bytes_of(shown.p, NAME_SHOWN_MAX));
     audit_denied(c, is_token ? scope : rule->acl, rule->resource, name);
@@ -257,7 +263,7 @@ bool access_query(struct http_call *c, const char *job)
     bool path_names_job = strncmp(c->path, "/q/", 3) == 0;
 
     request_of(c)->resource = job;
-    if (caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(job)))
+    if (caller_may_query(c->caller, job))
         return true;
     refuse(c, PERMIT_QUERY_JOB, bytes_str(job),
            bytes_str(path_names_job ? job : "that serves this path"));
@@ -274,10 +280,11 @@ static bool has_scope_of(const struct http_caller *caller, const struct http_rou
     return caller_has_scope(caller, route->scope);
 }
 
-// Returns whether the route's permission applies. Without authentication, only its scope does.
+// Returns whether the route's permission applies. Without authentication, only its scope does, and
+// for an end user only check_end_user and the handler's checks.
 static bool checks_permission(const struct http_call *c)
 {
-    return c->route->scope != SCOPE_NONE &&
+    return c->route->scope != SCOPE_NONE && c->caller->kind != CALLER_END_USER &&
            (!c->caller->open || http_scope_is_guarded(c->route->scope));
 }
 
@@ -311,6 +318,15 @@ static void check_route(struct http_call *c)
     else if ((!checks_permission(c) || check_path(c)) && !has_allowed_type(c))
         http_answer_problem(&c->answer, 415, NULL, "the Content-Type must be application/json%s",
                             c->route->uploads ? ", application/x-ndjson or text/csv" : "");
+}
+
+// Decides which routes an end user reaches. A request without a route is for a named query.
+static void check_end_user(struct http_call *c)
+{
+    if (c->route != NULL && !c->route->for_users && !fail_switch("end_user_reaches_routes"))
+        end_user_refuse(c);
+    else if (end_user_admit(c) && c->route != NULL)
+        check_route(c);
 }
 
 // Returns whether another node may have revoked the caller's credential, or granted a missing one.
@@ -351,6 +367,8 @@ void access_check(struct http_call *c)
         refuse_stranger(c);
     else if (c->answer.problem)
         return;
+    else if (c->caller->kind == CALLER_END_USER)
+        check_end_user(c);
     else if (!has_scope_of(c->caller, route))
         refuse_scope(c, scope);
     else if (route != NULL)
@@ -371,6 +389,8 @@ bool access_check_fields(struct http_call *c)
     const char *field = http_rule(route->permission)->resource;
     const char *job = NULL;
 
+    if (c->caller->kind == CALLER_END_USER)
+        return access_check_again(c) && (!route->for_users || access_query(c, http_text(c, "job")));
     if (!checks_permission(c) || c->caller->kind == CALLER_ADMIN)
         return true;
     if (!call_is_read(c) && !caller_is_valid(c->caller)) { // sending the body may have taken long
@@ -404,6 +424,7 @@ struct stream_guard *stream_guard_new(const struct http_call *c)
     struct stream_guard *g = heap_zalloc(sizeof *g + name.n + 1);
 
     g->caller = *c->caller;
+    g->caller.claims = VALUE_OF_MISSING;
     g->route = c->route;
     if (name.n > 0)
         memcpy(g->resource, name.p, name.n);
@@ -421,6 +442,8 @@ const char *stream_guard_check(const struct stream_guard *g)
         return NULL;
     if (!caller_is_valid(&g->caller))
         return "login";
+    if (g->caller.kind == CALLER_END_USER) // a live query checks `allow` whenever it runs
+        return NULL;
     if (!has_scope_of(&g->caller, g->route) ||
         !caller_may(&g->caller, g->route != NULL ? g->route->permission : PERMIT_QUERY_JOB,
                     bytes_str(g->resource)))

@@ -13,11 +13,14 @@
 // name of a job that has failed to load is unknown too, so a token needs "*" for it.
 #include "runtime/http/caller.h"
 
+#include <stdio.h>
+
 #include "runtime/auth/authorizer.h"
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/plan/plan.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/schema/subject_topic.h"
 
 #define SCHEMAS_TOPIC_NAME "_schemas"
@@ -253,6 +256,8 @@ bool caller_has_scope(const struct http_caller *c, enum http_scope scope)
     if (scope == SCOPE_NONE || c->kind == CALLER_ADMIN ||
         (c->open && !http_scope_is_guarded(scope)))
         return true;
+    if (c->kind == CALLER_END_USER)
+        return false;
     if (scope == SCOPE_LOGIN)
         return caller_has_logged_in(c);
     if (c->kind == CALLER_TOKEN)
@@ -268,7 +273,7 @@ bool caller_may(const struct http_caller *c, enum http_permission permission, st
 
     if (c->kind == CALLER_ADMIN || (c->open && (scope == TOKEN_READ || scope == TOKEN_QUERY)))
         return true;
-    if (c->kind == CALLER_NOBODY)
+    if (c->kind == CALLER_NOBODY || c->kind == CALLER_END_USER)
         return false;
     if (permission == PERMIT_ANY_CALLER || permission == PERMIT_FILTERED ||
         fail_switch("http_ignores_permissions"))
@@ -276,6 +281,12 @@ bool caller_may(const struct http_caller *c, enum http_permission permission, st
     if (c->kind == CALLER_TOKEN)
         return token_may(&c->token, permission, name) && !is_hidden_state_log(c, permission, name);
     return is_under_acls(c) && user_may(c, permission, name);
+}
+
+bool caller_may_query(const struct http_caller *c, const char *job)
+{
+    return c->kind == CALLER_END_USER ? jwt_may_reach_job(c->server->config.jwt, bytes_str(job))
+                                      : caller_may(c, PERMIT_QUERY_JOB, bytes_str(job));
 }
 
 bool caller_may_read_plan(const struct http_caller *c, const char *job, const struct plan *plan)
@@ -302,11 +313,25 @@ bool caller_sees_all(const struct http_caller *c)
            (c->principal.super || !authorizer_enforces_acls(c->server->config.authorizer));
 }
 
+void caller_set_end_user(struct http_caller *c, const struct jwt_user *user, const char *address)
+{
+    struct principal *p = &c->principal;
+
+    ASSERT(c->server->config.jwt != NULL && user->subject.n <= JWT_SUBJECT_BYTES_MAX);
+    *c = (struct http_caller){
+        .server = c->server, .kind = CALLER_END_USER, .jwt = user->login, .claims = user->claims};
+    (void)snprintf(p->name, sizeof p->name, END_USER_PREFIX "%.*s", BYTES_FMT(user->subject));
+    (void)snprintf(p->host, sizeof p->host, "%s", address);
+}
+
 bool caller_is_valid(const struct http_caller *c)
 {
     struct http_server *s = c->server;
     bool valid = c->kind != CALLER_NOBODY && !tls_client_is_revoked(&c->certificate);
 
+    if (c->kind == CALLER_END_USER)
+        return c->is_from_peer ? clock_wall_ms(s->config.clock) < c->jwt.expires_ms
+                               : jwt_login_is_valid(s->config.jwt, &c->jwt);
     if (is_shared_session_id(c->session)) {
         valid = valid && shared_session_is_open(s->config.authorizer, c->session,
                                                 clock_wall_ms(s->config.clock));

@@ -7,6 +7,7 @@
 #define LEAT_HTTP_CALLER_H
 
 #include "runtime/auth/acl.h"
+#include "runtime/auth/jwt_verifier.h"
 #include "runtime/auth/token.h"
 #include "runtime/http/permission.h"
 #include "runtime/io/tls.h"
@@ -20,6 +21,7 @@ enum caller_kind {
     CALLER_ADMIN,     // the token of admin.json
     CALLER_TOKEN,     // a stored token
     CALLER_USER,      // a password or a client certificate
+    CALLER_END_USER,  // a JWT, which has no scope and no permission (end_users.h)
 };
 
 // A plain value that may be copied, and is usable until its server is freed.
@@ -31,6 +33,10 @@ struct http_caller {
     struct principal principal;
     struct token token;                        // the grants of a CALLER_TOKEN
     struct tls_client_certificate certificate; // the certificate that a CALLER_USER has used
+    // The token of a CALLER_END_USER. Its claims live only as long as the request.
+    struct jwt_login jwt;
+    struct value claims;
+    bool is_from_peer; // another process has verified the JWT, and watches its key
 };
 
 // The server itself, which may do everything.
@@ -53,12 +59,16 @@ const char *http_scope_name(enum http_scope scope);
 bool caller_has_scope(const struct http_caller *c, enum http_scope scope);
 // Returns whether the caller has the permission for the resource `name`, which need not exist.
 bool caller_may(const struct http_caller *c, enum http_permission permission, struct bytes name);
+// Returns whether the caller may run the job's named queries, or as an end user those with `allow`.
+bool caller_may_query(const struct http_caller *c, const char *job);
 // Returns whether the caller may read a job that runs this plan. `plan` may be NULL.
 bool caller_may_read_plan(const struct http_caller *c, const char *job, const struct plan *plan);
 // Returns whether the caller may write to at least one topic.
 bool caller_may_produce(const struct http_caller *c);
 // Returns whether the caller may read everything, so that nothing needs to be filtered.
 bool caller_sees_all(const struct http_caller *c);
+// Makes the caller the end user with these verified claims.
+void caller_set_end_user(struct http_caller *c, const struct jwt_user *user, const char *address);
 // Returns false once the caller's token, user or console session has expired or been removed, or
 // its client certificate has been revoked.
 bool caller_is_valid(const struct http_caller *c);

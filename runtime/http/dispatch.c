@@ -16,6 +16,7 @@
 // read from disk stay on the workers; only the first slow read blocks the I/O thread.
 #include "runtime/http/command_paths.h"
 #include "runtime/http/confirmed_responses.h"
+#include "runtime/http/end_users.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/http/query_route.h"
 #include "runtime/http/rows_csv_ndjson.h"
@@ -121,6 +122,10 @@ static void reject_path(struct http_call *c)
         http_answer_header(&c->answer, "Retry-After", "1");
         return;
     }
+    if (c->caller->kind == CALLER_END_USER) {
+        end_user_refuse(c);
+        return;
+    }
     http_answer_problem(&c->answer, 404, NULL,
                         "no route or query at %s; /status lists the jobs and their queries",
                         c->path);
@@ -168,6 +173,9 @@ static bool begins_replicated_paging(const struct http_call *c, const struct htt
 
 static bool resolve_shard(struct http_call *c, const struct http_path *p)
 {
+    c->n_shards = http_job_shard(p->job).count;
+    if (c->n_shards > 1 && !end_user_bind_query(c, p->query)) // a claim may be the shard's key
+        return false;
     c->confirmed = begins_replicated_paging(c, p);
     return http_call_take_confirmed(c, p->query) &&
            shard_route_query(c, p->job, p->query, p->query->merge != NULL);
@@ -219,9 +227,10 @@ static void serve_query(struct http_call *c, struct http_path *p, bool as_file)
         return;
     }
     if (http_forward(c, p->job->name, c->shard) || !move_to_shard(c, p) ||
-        !query_route_reached(c, p->job))
+        !end_user_bind_query(c, p->query) || !query_route_reached(c, p->job))
         return;
     q.named = p->query;
+    q.n_params = c->n_args;
     if (as_file)
         add_file_headers(c, p->query);
     if (c->format == HTTP_EVENTS && c->server->config.live != NULL)
@@ -280,6 +289,13 @@ static bool has_long_parameter(const struct http_call *c)
     return false;
 }
 
+// Leaves refusals to the worker, so that each is audited once.
+static bool may_run_inline(const struct http_call *c, const struct http_path *p)
+{
+    return caller_may_query(c->caller, p->job->name) &&
+           (c->caller->kind != CALLER_END_USER || p->query->access.allow != NULL);
+}
+
 bool dispatch_inline(struct request *r)
 {
     struct http_call *c = &r->call;
@@ -290,12 +306,12 @@ bool dispatch_inline(struct request *r)
 
     if (c->route != NULL || c->format == HTTP_EVENTS || !paths_find(c, &p, &m))
         return false;
-    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED &&
-        caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(p.job->name)) && call_prepare(c, &m) &&
-        c->min_position.n == 0 && !has_long_parameter(c) && resolve_shard(c, &p) &&
+    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED && may_run_inline(c, &p) &&
+        call_prepare(c, &m) && c->min_position.n == 0 && resolve_shard(c, &p) &&
         c->shard != HTTP_ALL_SHARDS &&
         http_locate(c->server, p.job->name, c->shard, owner) == HTTP_PLACE_HERE && !c->confirmed &&
-        move_to_shard(c, &p) && query_route_reached(c, p.job)) {
+        move_to_shard(c, &p) && end_user_bind_query(c, p.query) && !has_long_parameter(c) &&
+        query_route_reached(c, p.job)) {
         struct query_request q = query_of(c, &p);
         q.deadline_ms = INLINE_MS;
         r->stats = p.stats;

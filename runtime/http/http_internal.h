@@ -6,6 +6,7 @@
 #define LEAT_HTTP_HTTP_INTERNAL_H
 
 #include "runtime/base/clock.h"
+#include "runtime/base/hashmap.h"
 #include "runtime/base/thread_pool.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/request_stats.h"
@@ -81,6 +82,7 @@ struct http_server {
     int n_forwards;
     struct link exports; // the requests that are queued or running as exports, the oldest first
     int n_exports;
+    struct hashmap end_users; // by principal, an int with the number of requests in progress
 
     struct session_store session_store; // zeroed unless the server is a node of a cluster
     atomic_bool is_renewing;            // a worker is renewing a session in that store
@@ -170,6 +172,8 @@ struct request {
     bool is_relayed;         // the response is the owner's or says why not, and no handler has run
 
     struct http_caller caller;
+    struct arena claims;     // the memory of an end user's claims
+    int *n_of_user;          // the entry of http_server.end_users that counts the request, or NULL
     char address[46];        // the client's IP address; "" where nothing depends on it
     const char *login_error; // why the request's credential was not accepted, or NULL
     bool has_session_token;  // Leat-Token belongs to the caller's session

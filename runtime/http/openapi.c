@@ -8,6 +8,7 @@
 #include "runtime/http/openapi_commands.h"
 #include "runtime/http/openapi_text.h"
 #include "runtime/http/rows_csv_ndjson.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/record/json_put.h"
 
 // Returns the parameter names of a URL pattern such as "/a/:b", by matching it against itself.
@@ -237,19 +238,24 @@ static bool declares(const struct plan_query *q, const char *param)
     return false;
 }
 
-static void put_query_parameters(struct buf *out, const struct http_job *j,
+static void put_query_parameters(struct http_call *c, const struct http_job *j,
                                  const struct plan_query *q, const char *pattern)
 {
+    struct buf *out = &c->answer.body;
     struct route_match m = params_of(pattern);
 
     put(out, "'parameters':[");
     for (const struct plan_param *p = q->params; p != q->params + q->n_params; p++) {
+        const char *claim = plan_access_claim(&q->access, p->name, &c->arena);
         bool in_path = false;
         for (size_t i = 0; i < m.n; i++)
             in_path = in_path || bytes_eq_str(m.params[i].name, p->name);
         open_parameter(out, bytes_str(p->name), in_path,
-                       value_is_nil(&p->fallback) && !p->nullable);
-        json_put_text(out, "description", p->type);
+                       value_is_nil(&p->fallback) && !p->nullable && claim == NULL);
+        if (claim != NULL)
+            json_put_textf(out, "description", "%s; " OPENAPI_CLAIM_FORMAT, p->type, claim);
+        else
+            json_put_text(out, "description", p->type);
         put(out, "'schema':{");
         put_logical_type(out, p->type);
         put(out, "}}");
@@ -312,9 +318,11 @@ static void put_query_form(struct http_call *c, const struct http_job *j,
     put(out, "'get':{'tags':['queries']");
     json_put_textf(out, "operationId", "%s.%s%s", j->name, q->name, form->suffix);
     json_put_textf(out, "summary", "Query %s of job %s.", q->name, j->name);
-    if (!c->caller->open)
+    if (q->access.allow != NULL)
+        put(out, OPENAPI_END_USERS);
+    else if (!c->caller->open)
         put(out, "'security':[{'token':[]}]");
-    put_query_parameters(out, j, q, form->pattern);
+    put_query_parameters(c, j, q, form->pattern);
     put(out, "'responses':{'200':{'description':'OK','headers':{");
     if (http_job_shard(j).count > 1 && q->merge != NULL)
         put_as_text(out, "Leat-Missing");
@@ -427,6 +435,14 @@ static bool represents_job(struct http_job *const *jobs, const struct http_job *
     return first == j;
 }
 
+static bool has_end_users(struct http_job *const *jobs)
+{
+    for (; *jobs != NULL; jobs++)
+        if ((*jobs)->plan != NULL && plan_has_end_users((*jobs)->plan))
+            return true;
+    return false;
+}
+
 static void openapi(struct http_call *c)
 {
     struct buf *out = &c->answer.body;
@@ -440,11 +456,14 @@ static void openapi(struct http_call *c)
             caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str((*j)->name)))
             put_job(c, *j, commands);
     openapi_commands_put_rest(commands, out);
+    put(out, "},\n'components':{'securitySchemes':{");
+    if (has_end_users(jobs))
+        put(out, "'user':{'type':'http','scheme':'bearer','bearerFormat':'JWT','description':'an "
+                 "end user token from the identity provider of auth.jwt'}");
     for (struct http_job **j = jobs; *j != NULL; j++)
         http_job_release(*j);
     put(out,
-        "},\n"
-        "'components':{'securitySchemes':{'token':{'type':'http','scheme':'bearer','description':'"
+        "'token':{'type':'http','scheme':'bearer','description':'"
         "a token from `leat token add`, or the one in "
         "admin.json'}},'responses':{'Problem':{'description':'A "
         "problem (RFC "

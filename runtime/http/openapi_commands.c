@@ -4,6 +4,8 @@
 #include "runtime/http/command_paths.h"
 #include "runtime/http/openapi_text.h"
 #include "runtime/plan/entities/command_defaults.h"
+#include "runtime/plan/plan_access.h"
+#include "runtime/record/json_get.h"
 
 struct openapi_command {
     struct openapi_command *next;
@@ -65,6 +67,14 @@ static struct value default_of(const struct plan_command *command, const struct 
     return command != NULL ? command_default(command, f->name, a) : VALUE_OF_MISSING;
 }
 
+// Returns the claim that fills a field, or NULL. `command` is NULL for a nested object.
+static const char *claim_of(const struct plan_command *command, struct bytes name, struct arena *a)
+{
+    const char *param = (const char *)arena_copy(a, name).p;
+
+    return command != NULL ? plan_access_claim(&command->access, param, a) : NULL;
+}
+
 // Appends the properties of an object type, except those in the path, and leaves them open.
 static void open_properties(const struct type *t, const struct plan_command *command,
                             const struct route_match *path, struct buf *out)
@@ -74,6 +84,7 @@ static void open_properties(const struct type *t, const struct plan_command *com
     put(out, "'properties':{");
     for (size_t i = 0; t != NULL && i < t->n_fields; i++) {
         struct value v = default_of(command, &t->fields[i], &a);
+        const char *claim = claim_of(command, t->fields[i].name, &a);
         struct buf json = BUF_EMPTY;
 
         if (is_in_path(path, t->fields[i].name)) {
@@ -84,6 +95,9 @@ static void open_properties(const struct type *t, const struct plan_command *com
         open_type(t->fields[i].type, out);
         if (v.type != VALUE_MISSING && value_write_json(&v, &json, NULL) == 0) {
             json_put_raw(out, "default", buf_bytes(&json));
+        }
+        if (claim != NULL) {
+            json_put_textf(out, "description", OPENAPI_CLAIM_FORMAT, claim);
         }
         buf_deinit(&json);
         put(out, "}");
@@ -99,7 +113,8 @@ static void open_required(const struct type *t, const struct plan_command *comma
 
     put(out, "'required':[");
     for (size_t i = 0; t != NULL && i < t->n_fields; i++) {
-        bool has_default = default_of(command, &t->fields[i], &a).type != VALUE_MISSING;
+        bool has_default = default_of(command, &t->fields[i], &a).type != VALUE_MISSING ||
+                           claim_of(command, t->fields[i].name, &a) != NULL;
 
         if (!t->fields[i].type->optional && !has_default && !is_in_path(path, t->fields[i].name)) {
             json_put_bytes(out, NULL, t->fields[i].name);
@@ -173,7 +188,7 @@ static void put_body(const struct plan_command *command, const struct route_matc
     }
     put(out, "}");
     open_required(params, command, path, out);
-    if (adds_id && !command->create) {
+    if (adds_id && !command->create && !json_get_flag(&command->access.claims, "id", NULL)) {
         put(out, "'id'");
     }
     put(out, "]}}}}");
@@ -185,7 +200,8 @@ static void put_operation(struct openapi_command *x, struct buf *out)
     struct route_match path;
 
     (void)route_matches(x->pattern, x->pattern, &path);
-    put(out, "'post':{'tags':['commands'],'security':[{'token':[]}]");
+    put(out, "'post':{'tags':['commands']");
+    put(out, command->access.allow != NULL ? OPENAPI_END_USERS : "'security':[{'token':[]}]");
     json_put_textf(out, "operationId", "%s.send.%s%s", x->job, command->name,
                    x->pattern == command->path ? ".at_path" : "");
     json_put_textf(out, "summary", "Command %s of entity %s in job %s.", command->name,

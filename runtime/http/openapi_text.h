@@ -6,6 +6,10 @@
 
 #include "runtime/record/json_put.h"
 
+// The security of an operation with `allow`, and the description of a parameter that a claim fills.
+#define OPENAPI_END_USERS "'security':[{'token':[]},{'user':[]}]"
+#define OPENAPI_CLAIM_FORMAT "an end user omits it, and the claim %s fills it"
+
 // Appends the text `json`, replacing each ' by ", so that C literals need no escaped quotes.
 static inline void put(struct buf *out, const char *json)
 {

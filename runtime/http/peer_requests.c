@@ -20,6 +20,7 @@
 #include "runtime/base/http_escape.h"
 #include "runtime/base/number.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/record/json_get.h"
 
 enum { PIECE_BYTES = 256 * 1024 }; // the most bytes of a complete body in one frame
 
@@ -67,11 +68,17 @@ void origin_each_parameter(struct request *r, MHD_KeyValueIteratorN visit, void 
 
 // --- the caller ---
 
-static const char *const kind_names[] = {[CALLER_NOBODY] = "nobody",
-                                         [CALLER_ANONYMOUS] = "anonymous",
-                                         [CALLER_ADMIN] = "admin",
-                                         [CALLER_TOKEN] = "token",
-                                         [CALLER_USER] = "user"};
+static const char *const kind_names[] = {
+    [CALLER_NOBODY] = "nobody", [CALLER_ANONYMOUS] = "anonymous", [CALLER_ADMIN] = "admin",
+    [CALLER_TOKEN] = "token",   [CALLER_USER] = "user",           [CALLER_END_USER] = "jwt"};
+
+static void add_number(struct buf *identity, const char *name, int64_t n)
+{
+    char text[NUMBER_TEXT_SIZE];
+
+    number_format_int(n, text);
+    peer_header_add(identity, name, text);
+}
 
 void http_caller_encode(const struct http_caller *caller, struct buf *out)
 {
@@ -87,14 +94,13 @@ void http_caller_encode(const struct http_caller *caller, struct buf *out)
         peer_header_add(out, "name", caller->token.name);
         peer_header_add(out, "grants", caller->token.grants);
     }
-}
+    if (caller->kind == CALLER_END_USER) {
+        char *claims = heap_strndup((const char *)caller->claims.s.p, caller->claims.s.n);
 
-static void add_number(struct buf *identity, const char *name, int64_t n)
-{
-    char text[NUMBER_TEXT_SIZE];
-
-    number_format_int(n, text);
-    peer_header_add(identity, name, text);
+        peer_header_add(out, "claims", claims);
+        add_number(out, "until", caller->jwt.expires_ms);
+        heap_free(claims);
+    }
 }
 
 void http_caller_encode_check(const struct http_caller *caller, struct buf *out)
@@ -177,6 +183,28 @@ static bool decode_token(struct bytes identity, struct token *out)
     return true;
 }
 
+// Sets the caller to the end user whose token the sender has verified, or else to nobody.
+static void decode_end_user(struct request *r, struct bytes identity)
+{
+    struct bytes claims = arena_copy(&r->claims, bytes_str(field_of(identity, "claims")));
+    const struct http_config *config = &r->call.server->config;
+    struct jwt_user user = {0};
+
+    r->caller = (struct http_caller){.server = r->call.server, .kind = CALLER_NOBODY};
+    r->login_error = config->jwt != NULL ? "the token has expired"
+                                         : "the job's owner does not have the setting auth.jwt";
+    if (config->jwt == NULL ||
+        value_decode(FORMAT_JSON, claims, &r->claims, &user.claims, NULL) != 0 ||
+        number_parse_int(bytes_str(field_of(identity, "until")), &user.login.expires_ms) != 0)
+        return;
+    user.subject = json_get_bytes(&user.claims, "sub", &r->claims);
+    if (user.subject.n == 0 || user.subject.n > JWT_SUBJECT_BYTES_MAX ||
+        user.login.expires_ms <= clock_wall_ms(config->clock))
+        return;
+    caller_set_end_user(&r->caller, &user, r->address);
+    r->caller.is_from_peer = true;
+}
+
 static void set_caller(struct request *r, struct bytes identity)
 {
     struct authorizer *authorizer = r->call.server->config.authorizer;
@@ -187,6 +215,8 @@ static void set_caller(struct request *r, struct bytes identity)
     if (identity.n == 0 || has_kind(identity, CALLER_ADMIN)) {
         caller->kind = CALLER_ADMIN;
         principal_init_local_admin(&caller->principal, r->address);
+    } else if (has_kind(identity, CALLER_END_USER)) {
+        decode_end_user(r, identity);
     } else if (is_below(identity, "expires", clock_wall_ms(r->call.server->config.clock))) {
         caller->kind = CALLER_NOBODY; // the sender's clock is slow
         r->login_error = "the token has expired; `leat token add` creates a new one";
@@ -240,6 +270,8 @@ static struct request *begin(struct http_server *s, const struct request_origin 
         set_caller(r, sent->caller);
     } else {
         set_stranger(r, true);
+        if (has_kind(sent->caller, CALLER_END_USER)) // who must not get a stranger's access
+            r->caller = (struct http_caller){.server = s, .kind = CALLER_NOBODY};
         r->login_error = "the job's owner accepts only queries from a process that it cannot "
                          "authenticate: send this request to the owner, or start every process "
                          "with the same --secret FILE instead of --insecure";

@@ -5,6 +5,7 @@
 #include "runtime/base/http_escape.h"
 #include "runtime/engine/progress/job_progress.h"
 #include "runtime/http/confirmed_responses.h"
+#include "runtime/http/end_users.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/http/export/query_export.h"
 #include "runtime/http/rows_csv_ndjson.h"
@@ -16,7 +17,16 @@
 void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,
                         const struct err *e)
 {
-    if (e->tag == ERR_TAG_NEEDS_SHARD)
+    bool is_end_user = c->caller->kind == CALLER_END_USER;
+    struct err redacted = *e;
+
+    if (is_end_user) {
+        end_user_redact(&redacted);
+        e = &redacted;
+    }
+    if (e->tag == ERR_TAG_DENIED)
+        end_user_failed(c, e);
+    else if (e->tag == ERR_TAG_NEEDS_SHARD)
         http_answer_problem(&c->answer, 400, "needs-shard",
                             "%s: add ?shard=N for one shard's rows, or `merge` for those of all",
                             e->text);
@@ -33,7 +43,7 @@ void query_route_failed(struct http_call *c, const struct http_job *j, const str
     else
         http_answer_problem(&c->answer, 503, NULL, "%s", e->text);
     json_put_text(&c->answer.body, "job", j->name);
-    if (q == NULL || j->file == NULL)
+    if (q == NULL || j->file == NULL || is_end_user)
         return;
     json_put_text(&c->answer.body, "file", j->file);
     json_put_int(&c->answer.body, "line", q->line);

@@ -48,7 +48,8 @@ static void add_headers(struct MHD_Response *to, const struct request *r)
     if (a->status != MHD_HTTP_NOT_MODIFIED)
         m->add_response_header(to, "Content-Type", a->problem ? problem_type(r) : a->type);
     m->add_response_header(to, "X-Content-Type-Options", "nosniff");
-    m->add_response_header(to, "Cache-Control", "no-cache");
+    m->add_response_header(to, "Cache-Control",
+                           r->caller.kind == CALLER_END_USER ? "private, no-cache" : "no-cache");
     if (a->status == MHD_HTTP_UNAUTHORIZED)
         m->add_response_header(to, "WWW-Authenticate", "Bearer");
     if (r->call.route != NULL && r->call.route->console) {
@@ -122,12 +123,14 @@ void reply_build(struct request *r)
         registry_route_finish(&r->call);
     if (a->tagged && r->stream == NULL) {
         bool has_next = find_header(a, "Link") != NULL; // a cached page must not keep an old link
+        // A browser may offer the tag that it has cached for its previous user.
+        bool may_match = find_header(a, "ETag") == NULL || r->call.n_claims == 0;
 
         if (find_header(a, "ETag") == NULL)
             http_answer_header(a, "ETag", "\"%016" PRIx64 "%016" PRIx64 "\"",
                                bytes_hash(buf_bytes(&a->body), 1),
                                bytes_hash(buf_bytes(&a->body), has_next ? 3 : 2));
-        if (a->status == MHD_HTTP_OK && etag_matches(r, find_header(a, "ETag"))) {
+        if (a->status == MHD_HTTP_OK && may_match && etag_matches(r, find_header(a, "ETag"))) {
             a->status = MHD_HTTP_NOT_MODIFIED;
             buf_clear(&a->body);
         }

@@ -375,6 +375,7 @@ bool call_prepare(struct http_call *c, const struct route_match *m)
     c->min_position = bytes_str(http_header(c, "Leat-Min-Position"));
     c->raw = buf_bytes(&request_of(c)->body);
     c->body = VALUE_OF_MISSING;
+    c->n_claims = 0;
     for (c->n_args = 0; c->n_args < m->n; c->n_args++) {
         c->names[c->n_args] = m->params[c->n_args].name;
         c->texts[c->n_args] = arena_copy(&c->arena, m->params[c->n_args].text);

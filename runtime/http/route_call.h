@@ -80,6 +80,7 @@ struct http_route {
     bool local;           // the route is not forwarded to an owner or a leader (forwarding.h)
     bool per_node;        // the route is forwarded to the owner of its "job", but not to a leader
     bool peers_only;      // the route exists only on the peer port, and /openapi.json omits it
+    bool for_users;       // end users reach the handler, which must check `allow` (end_users.h)
     void (*handle)(struct http_call *c);
     // An optional asynchronous handler, which is tried first for a small request. It runs on the
     // I/O thread and must not block. It either calls http_call_suspend successfully and returns
@@ -104,6 +105,7 @@ struct http_call {
     // The path parameters, then the query parameters. Each string is NUL-terminated.
     struct bytes names[HTTP_ARGS_MAX], texts[HTTP_ARGS_MAX];
     size_t n_args;
+    size_t n_claims;           // how many of the last arguments an end user's claims have filled
     struct bytes min_position; // the offsets that the job must have consumed first; may be empty
     int shard, n_shards;       // the job's shard that is meant, or HTTP_ALL_SHARDS; else 0 of 1
     bool partial;              // ?partial=1: shards that do not respond may be left out

@@ -27,6 +27,8 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
+#include "runtime/base/random.h"
+#include "runtime/http/end_users.h"
 #include "runtime/http/export/export_queue.h"
 #include "runtime/http/http_internal.h"
 
@@ -318,6 +320,8 @@ void request_add_body(struct request *r, const char *body, size_t n)
     size_t max = open ? OPEN_BODY_BYTES_MAX : HTTP_BODY_BYTES_MAX;
     if (r->caller.kind == CALLER_NOBODY)
         max = STRANGER_BODY_BYTES_MAX;
+    if (r->caller.kind == CALLER_END_USER)
+        max = COMMAND_BYTES_MAX;
     if (n > max - r->body.n)
         http_answer_problem(&c->answer, 413, NULL, "the body is larger than %zu bytes", max);
     else if (budget != NULL &&
@@ -437,6 +441,8 @@ void request_free(struct request *r)
     if (r->response != NULL)
         mhd_of(r)->destroy_response(r->response);
     body_drop(r);
+    end_user_leave(&r->call);
+    arena_deinit(&r->claims);
     buf_deinit(&r->sent_path);
     buf_deinit(&r->rewritten);
     buf_deinit(&r->target);
@@ -496,6 +502,7 @@ struct http_server *http_new(const struct http_config *c)
     pthread_mutex_init(&s->streams_lock, NULL);
     cond_init(&s->tick);
     cond_init(&s->answered);
+    hashmap_init(&s->end_users, random_entropy_u64());
     list_init(&s->waits);
     list_init(&s->logins);
     list_init(&s->forwards);
@@ -555,6 +562,7 @@ void http_free(struct http_server *s)
     heap_free(s->named.paths);
     heap_free(s->named.jobs);
     heap_free(s->sessions);
+    hashmap_deinit(&s->end_users);
     http_stats_deinit(s);
     pthread_cond_destroy(&s->tick);
     pthread_cond_destroy(&s->answered);

@@ -14,6 +14,7 @@
 // it. Lines are collected before they are printed, for the width of the columns.
 #include "runtime/plan/explain.h"
 
+#include "runtime/plan/plan_access.h"
 #include "runtime/plan/settings/setting_explain.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/base/plural.h"
@@ -220,6 +221,7 @@ void plan_explain(const struct plan *p, const struct plan_cost *costs, struct bu
     }
     plan_mirrors_explain(p, out);
     print_lua(p, out);
+    plan_access_explain(p, out);
     if (plan_is_sharded(p))
         plan_shard_explain(p, out);
     buf_deinit(&t.indent);

@@ -360,6 +360,15 @@ static const struct setting query_settings[] = {
     {SETTING("timeout", DURATION, struct plan_query, timeout_ms), .flags = SETTING_POSITIVE,
      .about = "How long the statement may run.",
      .example = "query \"slow\" { timeout = \"30s\", sql = \"select count(*) as n from totals\" }"},
+    {SETTING("allow", TEXT, struct plan_query, access.allow), .type = "\"users\"",
+     .about = "`\"users\"` opens the query to every end user who has logged in with a JWT.",
+     .example = "query \"sum\" { allow = \"users\", sql = \"select sum(amount) from totals\" }"},
+    {SETTING("claims", VALUE, struct plan_query, access.claims), .type = "table<string, string>",
+     .about = "With `allow`: the parameters that come from an end user's token, each with the name "
+              "of its claim. Other callers pass them as usual.",
+     .example = "query \"mine\" { allow = \"users\", claims = { me = \"sub\" },\n"
+                "  params = { me = \"text = ann\" },\n"
+                "  sql = \"select * from totals where customer = :me\" }"},
     SETTING_LINE(struct plan_query),
     {0},
 };

@@ -407,6 +407,12 @@ struct plan_param {
     int line;
 };
 
+// Who may use a query or command besides leat's own users and tokens (plan_access.h).
+struct plan_access {
+    const char *allow;   // "users", or NULL
+    struct value claims; // an object with the name of a claim for each parameter, or MISSING
+};
+
 struct plan_query {
     const char *name, *sql;
     const char *path;  // an HTTP path besides /q/<job>/<name>; may be NULL
@@ -422,6 +428,7 @@ struct plan_query {
     bool one;
     struct plan_param *params; // sorted by name
     int n_params;
+    struct plan_access access;
     int line;
 };
 

@@ -5,6 +5,7 @@
 // (projections/deploy/sketch.c). The JSON has the declarations in file order, and the operator ids
 // and fingerprints from plan_finish. A function appears as its line and a hash of its code.
 #include "runtime/base/limits.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/plan/settings/setting_json.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/record/json_put.h"
@@ -69,6 +70,20 @@ static void table_json(const struct plan_table *t, struct buf *out)
     json_put_close(out, '}');
 }
 
+static void open_commands_json(const struct plan_commands *all, struct buf *out)
+{
+    json_put_open(out, "open_commands", '[');
+    for (const struct plan_command *c = all->items; c < all->items + all->n; c++) {
+        if (c->access.allow == NULL)
+            continue;
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "name", c->name);
+        plan_access_json(&c->access, out);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+}
+
 static void query_json(const struct plan_query *q, struct buf *out)
 {
     json_put_open(out, NULL, '{');
@@ -93,6 +108,7 @@ static void query_json(const struct plan_query *q, struct buf *out)
             json_put_text(out, NULL, q->json[i]);
         json_put_close(out, ']');
     }
+    plan_access_json(&q->access, out);
     json_put_bool(out, "one", q->one);
     json_put_open(out, "params", '[');
     for (int i = 0; i < q->n_params; i++) {
@@ -191,6 +207,8 @@ void plan_write_json(const struct plan *p, struct buf *out)
         query_json(&p->queries[i], out);
     }
     json_put_close(out, ']');
+    if (plan_opens_commands(p))
+        open_commands_json(plan_commands(p), out);
     plan_mirrors_json(p, out);
     json_put_close(out, '}');
 }

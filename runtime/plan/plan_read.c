@@ -123,6 +123,7 @@ static int fill_param(struct plan_reader *r, const struct value *from, void *ite
 static int fill_query(struct plan_reader *r, const struct value *from, void *item, struct err *e)
 {
     struct plan_query *q = item;
+    struct value claims = json_get(from, "claims", r->arena);
     void *params = NULL, *json = NULL;
     int rc;
 
@@ -136,6 +137,8 @@ static int fill_query(struct plan_reader *r, const struct value *from, void *ite
     q->all_rows = json_get_flag(from, "all_rows", r->arena);
     q->timeout_ms = json_get_int(from, "timeout_ms", 0, r->arena);
     q->one = json_get_flag(from, "one", r->arena);
+    q->access.allow = json_get_text(from, "allow", NULL, r->arena);
+    q->access.claims = value_copy(&claims, r->arena);
     if (q->name == NULL || q->sql == NULL)
         return damaged("query", e);
     rc = list_of(r, from, &(struct plan_list){"params", sizeof(struct plan_param), fill_param},

@@ -90,7 +90,9 @@ static const struct reference_entry context_terms[] = {
                 "  t:command(\"forget\", { id = \"u1\" }, { version = 2 })\n"
                 "  t:rebuild()\n"
                 "end)"},
-    {"ctx.user", "string?", .about = "In `decide`: the caller who sent the command, if known.",
+    {"ctx.user", "string?",
+     .about = "In `decide`: the caller who sent the command, if known. "
+              "An end user is `Jwt:` and the claim `sub`.",
      .example = ACCOUNT("if ctx.user ~= \"ann\" then ctx:reject \"forbidden\" end",
                         "t:command(\"open\", {}, { status = 200 }, { user = \"ann\" })")},
     {"ctx.version", "integer", .about = "In `decide`: the number of events that the entity has.",
@@ -246,9 +248,11 @@ static const struct reference_entry test_terms[] = {
                 "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
                 "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
                 "end)"},
-    {"t:query", "fun(name: string, params: table, rows: table[]): string?",
+    {"t:query",
+     "fun(name: string, params: table, rows: table[], options?: { claims?: table }): string?",
      .about = "Compares the rows of a named query. Columns that are not named are not compared. "
-              "With `page`, it takes `limit` and `after`, and returns the next cursor or nil.",
+              "With `page`, it takes `limit` and `after`, and returns the next cursor or nil. "
+              "With `claims`, it runs as the end user whose token has them.",
      .example = "from \"orders\" :into(totals)\n"
                 "query \"all\" { sql = \"select * from totals\" }\n"
                 "test(\"lists the totals\", function(t)\n"
@@ -335,11 +339,11 @@ static const struct reference_entry test_terms[] = {
                                "  t:command(\"open\", { id = \"a1\" }, { status = 409 })")},
     {"t:command",
      "fun(name: string, params?: table, result?: table, options?: { version?: integer|string, "
-     "key?: string, user?: string }): table",
+     "key?: string, user?: string, claims?: table }): table",
      .about = "Sends a command, compares its result, and returns it. `params.id` is the entity's "
               "id. The result has `status`, which must be 200 unless it is given, and `code`, "
               "`detail`, `id`, `version` and `events`. The options are the expected version, the "
-              "idempotency key and the caller.",
+              "idempotency key, and the caller or the claims of an end user's token.",
      .example = ACCOUNT(OPENS, "t:command(\"open\", { id = \"a1\" }, { version = 1 })")},
     {"t:rebuild", "fun(file?: string)",
      .about = "Builds a new version of the job from what the test has sent, and compares the "

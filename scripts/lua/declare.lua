@@ -309,6 +309,29 @@ local function json_columns(line, names)
   return list
 end
 
+-- Checks the options `allow` and `claims`. `known` lists the parameters. Returns the claims, or nil
+-- if there are none.
+local function user_claims(line, word, o, known)
+  if o.allow ~= nil and o.allow ~= "users" then
+    fail(line, 'in %s: allow can only be "users", not "%s"', word, o.allow)
+  end
+  local is_known, claims = {}, nil
+  for _, name in ipairs(known) do is_known[name] = true end
+  for name, claim in pairs(o.claims or {}) do
+    if type(name) ~= "string" or type(claim) ~= "string" or claim == "" then
+      fail(line, 'in %s: claims names a claim for each parameter, as in { me = "sub" }', word)
+    elseif not is_known[name] then
+      fail(line, "in %s: claims fills %s, which is not declared in params%s", word, name,
+          host.suggest(name, known))
+    elseif not o.allow then
+      fail(line, 'in %s: claims apply only to end users, so add allow = "users"', word)
+    end
+    claims = claims or {}
+    claims[name] = claim
+  end
+  return claims
+end
+
 function words.query(name, ...)
   local line = at_load("query")
   text(line, "query", "the name", name)
@@ -331,6 +354,7 @@ function words.query(name, ...)
     for k, spec in pairs(own_option(line, "query", o, "params", "table") or {}) do
       q.params[#q.params + 1] = query_param(line, tostring(k), spec)
     end
+    q.claims = user_claims(line, "query", o, keys(o.params or {}))
     plan.queries[#plan.queries + 1] = q
   end, ...)
 end

@@ -167,10 +167,14 @@ do
   local function add_command(w, d, line, name, written)
     local _, o = settings_of(line, w, name, written)
     options(line, "command", o,
-        { decide = "function", params = "table", create = "boolean", path = "string" })
+        { decide = "function", params = "table", create = "boolean", path = "string",
+          allow = "string", claims = "table" })
     local params, defaults = params_type(line, name, o.params)
     local c = { name = name, entity = d.name, path = o.path, create = o.create, line = line,
                 params = params, defaults = defaults, decide = host.fn(o.decide) }
+    local known = { "id" }
+    for _, field in ipairs(params and params.fields or {}) do known[#known + 1] = field.name end
+    c.allow, c.claims = o.allow, user_claims(line, "command", o, known)
     if c.path then check_path(line, c) end
     for _, other in ipairs(commands) do
       if other.name == name then

@@ -147,6 +147,11 @@ struct test_rows {
 // Runs a named query as a server does, over all shards that it concerns.
 int test_run_query(lua_State *L, struct testing *t, const struct plan_query *q,
                    const struct value *given, struct test_rows *out, struct err *e) LEAT_CHECKED;
+// Returns the option `claims` of the table at a stack index, or MISSING.
+struct value test_claims(lua_State *L, struct testing *t, int options, const char *word);
+// Adds the parameters that an end user's claims fill to `given`, as a server does.
+int test_add_claims(struct testing *t, const struct plan_query *q, const struct value *claims,
+                    struct value *given, struct err *e) LEAT_CHECKED;
 // Runs its SQL as t:rows does. Returns false if that fails, or is not allowed for the query.
 bool test_run_stored_query(lua_State *L, struct testing *t, const struct plan_query *q,
                            const struct value *given, struct value *rows);

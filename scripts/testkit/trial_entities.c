@@ -4,17 +4,19 @@
 // its result.
 #include "scripts/testkit/trial_entities.h"
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/suggest.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/command_caller.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/type_tags.h"
 #include "runtime/testkit/driver_log.h"
 #include "scripts/sandbox/values.h"
 
-enum { STATUS_INVALID = 400 };
+enum { STATUS_INVALID = 400, STATUS_DENIED = 403 };
 
 static const struct plan_commands *commands_of(lua_State *L, struct testing *t, const char *word)
 {
@@ -129,9 +131,10 @@ static const struct plan_command *find_command(lua_State *L, const struct plan_c
     return found;
 }
 
-static void take_options(lua_State *L, struct testing *t, struct entity_command *c)
+static void take_options(lua_State *L, struct testing *t, struct entity_command *c,
+                         struct value *claims)
 {
-    static const char *const known[] = {"version", "key", "user"};
+    static const char *const known[] = {"version", "key", "user", "claims"};
 
     c->version = COMMAND_VERSION_NONE;
     c->key = bytes_str(arena_printf(&t->arena, "test-%zu", t->acts.n));
@@ -142,6 +145,12 @@ static void take_options(lua_State *L, struct testing *t, struct entity_command 
         c->key = bytes_str(arena_strdup(&t->arena, luaL_checkstring(L, -1)));
     if (lua_getfield(L, 5, "user") != LUA_TNIL)
         c->user = bytes_str(arena_strdup(&t->arena, luaL_checkstring(L, -1)));
+    *claims = test_claims(L, t, 5, "t:command");
+    if (!value_is_nil(claims) && !bytes_is_null(c->user))
+        luaL_error(L, "t:command: the claim sub names the user, so omit the option user");
+    if (!value_is_nil(claims))
+        c->user = bytes_str(arena_printf(&t->arena, END_USER_PREFIX "%s",
+                                         json_get_text(claims, "sub", "", &t->arena)));
     if (lua_getfield(L, 5, "version") == LUA_TSTRING && strcmp(lua_tostring(L, -1), "*") == 0)
         c->version = COMMAND_VERSION_ANY;
     else if (lua_isinteger(L, -1) && lua_tointeger(L, -1) >= 0)
@@ -152,18 +161,24 @@ static void take_options(lua_State *L, struct testing *t, struct entity_command 
 
 // Sends the command as the HTTP route does, and looks up its result.
 static struct command_result submit(lua_State *L, struct testing *t, const char *topic,
-                                    struct entity_command *c)
+                                    struct entity_command *c, const struct value *claims)
 {
     struct command_result result = {.status = (enum command_status)STATUS_INVALID};
     struct buf value = BUF_EMPTY;
     struct err e = {0};
-    int rc = command_validate(c, &t->arena, &e);
+    int rc = value_is_nil(claims) ? 0 : command_add_claims(c, claims, &t->arena, &e);
+
+    if (rc == 0)
+        rc = command_validate(c, &t->arena, &e);
+
     struct act act = send_act(t, topic, c->id);
 
     if (rc == 0)
         rc = command_write(c, &value, &e);
     act.record.value = arena_move(&t->arena, &value);
     if (rc != 0) {
+        if (e.tag == ERR_TAG_DENIED)
+            result.status = (enum command_status)STATUS_DENIED;
         result.detail = bytes_str(arena_strdup(&t->arena, e.text));
         return result;
     }
@@ -257,12 +272,13 @@ int test_command(lua_State *L)
     struct testing *t = test_of(L);
     const struct plan_commands *all = commands_of(L, t, "t:command");
     struct entity_command c = {.declared = find_command(L, all)};
+    struct value claims = VALUE_OF_MISSING;
 
     lua_settop(L, 5);
     value_take(L, 3, &t->arena, &c.params);
-    take_options(L, t, &c);
+    take_options(L, t, &c, &claims);
 
-    struct command_result result = submit(L, t, all->commands_topic, &c);
+    struct command_result result = submit(L, t, all->commands_topic, &c, &claims);
     struct value got = result_value(t, &result);
     test_note(L, t, &(struct act){.kind = ACT_OBSERVE});
     check_result(L, t, &got);

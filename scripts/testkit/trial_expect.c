@@ -258,6 +258,12 @@ static int test_query(lua_State *L)
     if (!lua_isnoneornil(L, 3))
         value_take(L, 3, &t->arena, &given);
     test_check_params(L, t, q, &given);
+    if (lua_istable(L, 5)) {
+        test_options(L, 5, "t:query", (const char *const[]){"claims"}, 1);
+        struct value claims = test_claims(L, t, 5, "t:query");
+        if (!value_is_nil(&claims) && test_add_claims(t, q, &claims, &given, &e) != 0)
+            test_fails(L, t, what, e.text);
+    }
     test_take_list(L, t, 4, "t:query", &want);
     int rc = test_run_query(L, t, q, &given, &got, &e);
     if (rc == 0)

@@ -6,8 +6,11 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/record/json_get.h"
 #include "runtime/record/timestamp.h"
+#include "scripts/sandbox/values.h"
 #include "scripts/testkit/testing.h"
 
 // Writes a parameter. In a test, a number for a time is milliseconds, however small it is.
@@ -52,6 +55,31 @@ static void take_params(struct testing *t, const struct value *given, struct que
     }
     r->names = names;
     r->texts = texts;
+}
+
+struct value test_claims(lua_State *L, struct testing *t, int options, const char *word)
+{
+    struct value claims = VALUE_OF_MISSING;
+
+    if (lua_getfield(L, options, "claims") != LUA_TNIL) {
+        value_take(L, -1, &t->arena, &claims);
+        if (json_get_bytes(&claims, "sub", &t->arena).n == 0)
+            luaL_error(L, "%s: claims needs the string sub, as in { sub = \"ann\" }", word);
+    }
+    lua_pop(L, 1);
+    return claims;
+}
+
+int test_add_claims(struct testing *t, const struct plan_query *q, const struct value *claims,
+                    struct value *given, struct err *e)
+{
+    struct claim_param *p;
+    int rc = query_claim_params(q, claims, &t->arena, &p, e);
+
+    for (size_t i = 0; rc == 0 && i < value_count(&q->access.claims); i++)
+        if (params_add(given, p[i].name, value_text(p[i].text), &t->arena, e) != 0)
+            rc = err_set(e, LEAT_EINVAL, CLAIM_GIVEN_FORMAT, BYTES_FMT(p[i].name));
+    return rc;
 }
 
 static struct value rows_of(struct testing *t, const struct query_answer *a)

@@ -12,6 +12,7 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/path_patterns.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -710,6 +711,7 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, needs_job_language_2(p), LEVEL_OF(JOB_LANGUAGE));
     require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
+    require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_entity *entity = plan_node_entity(n);

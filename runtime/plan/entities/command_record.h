@@ -83,6 +83,7 @@ struct command_result {
 struct command_lookup {
     struct bytes user, key;
     bool finds_waiting;   // whether COMMAND_PENDING gets `parked` for a command that waits there
+    bool only_own;        // whether the command at `offset` must have this user and key too
     bool has_fingerprint; // whether a result with another fingerprint is COMMAND_KEY_REUSED
     int64_t fingerprint;
     int64_t offset; // the command's offset, by which a parked command is found; -1: not known

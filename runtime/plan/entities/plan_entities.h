@@ -43,6 +43,7 @@ struct plan_command {
     struct plan_schema params; // an object type; `type` is NULL without parameters
     struct value defaults;     // the values of absent parameters: an object, or MISSING
     struct fn *decide;
+    struct plan_access access;
     int line;
 };
 

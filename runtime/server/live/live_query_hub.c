@@ -29,9 +29,12 @@
 #include <time.h>
 
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/lock_rank.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/engine/progress/job_progress.h"
+#include "runtime/http/end_users.h"
+#include "runtime/plan/plan_access.h"
 #include "runtime/server/live/live_query_subscribers.h"
 #include "runtime/server/live/live_query_policy.h"
 #include "runtime/base/array.h"
@@ -58,6 +61,7 @@ struct live_query {
     struct bytes *params;         // the names and values of the parameters, within `identity`
     struct query_request request; // for a named query, request.sql holds its name
     bool named;
+    uint64_t access; // for end users, the plan_access_hash that has admitted them; otherwise 0
     int shard;
     atomic_int live_worker;
 
@@ -201,15 +205,17 @@ static struct live_job *job_named(struct live_hub *h, const char *name)
 }
 
 static struct live_query *query_hold(struct live_hub *h, const struct http_job *job,
-                                     const struct query_request *r)
+                                     const struct query_request *r, uint64_t access)
 {
     struct buf identity = BUF_EMPTY;
 
     write_identity(job, r, &identity);
+    buf_append_be64(&identity, access);
     lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     struct live_query *q = hashmap_get(&h->queries, buf_bytes(&identity));
     if (q == NULL) {
         q = query_new(&identity, r);
+        q->access = access;
         q->job = job_named(h, job->name);
         q->shard = http_job_shard(job).index;
         list_push(&q->job->queries, &q->link);
@@ -331,6 +337,9 @@ static int query_execute(struct live_query *q, struct query_reader *reader, stru
     if (q->named && r.named == NULL)
         return err_set(e, LEAT_ENOTFOUND, "job %s no longer has the query %.*s", p->job,
                        BYTES_FMT(r.sql));
+    if (q->access != 0 && (r.named == NULL || plan_access_hash(&r.named->access) != q->access))
+        return err_set_tagged(e, LEAT_EINVAL, ERR_TAG_DENIED,
+                              "the access of end users to this query has changed");
     bool one = r.named != NULL && r.named->one;
     if (one)
         r.rows_max = 1;
@@ -363,6 +372,8 @@ static int query_run(struct live_hub *h, struct live_query *q, struct read_txn *
     else if (rc == 0)
         rc = subscribers_update(&q->subscribers, &answer, s->target->version, room, e);
     if (rc != 0) {
+        if (q->access != 0)
+            end_user_redact(e);
         query_cursor_reset(&q->cursor);
         read_txn_end(s); // SQLite may have rolled the transaction back on the error
         return rc;
@@ -402,6 +413,8 @@ static void live_worker_visit(struct live_worker *l, struct live_query *q)
         subscribers_close_all(&q->subscribers, "stopping", "the server is stopping");
     else if (move == LIVE_WAIT || query_run(l->hub, q, &l->read_txn, &l->arena, &e) == 0)
         l->n_events += q->subscribers.n_events - n_events;
+    else if (e.tag == ERR_TAG_DENIED)
+        subscribers_close_all(&q->subscribers, "permission", e.text);
     else if (++q->failures >= LIVE_TRIES || e.code == LEAT_ECLOSED) // another process owns the job
         subscribers_close_all(&q->subscribers, end_code(e.code), e.text);
     query_leave(l->hub, q);
@@ -554,7 +567,9 @@ void live_hub_free(struct live_hub *h)
 void live_hub_subscribe(struct live_hub *h, struct http_call *c, const struct http_job *j,
                         const struct query_request *request)
 {
-    struct live_query *q = query_hold(h, j, request);
+    bool is_end_user = c->caller->kind == CALLER_END_USER;
+    struct live_query *q =
+        query_hold(h, j, request, is_end_user ? plan_access_hash(&request->named->access) : 0);
     struct live_facts facts = query_enter(h, q);
     struct http_stream *stream = NULL;
     struct read_txn read_txn = {0};
