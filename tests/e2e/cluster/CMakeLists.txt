@@ -5,7 +5,7 @@ leat_outside_tests(cluster membership.py elections.py metadata.py jobs.py record
                    golden.py degraded.py console.py permissions.py suspended_readers.py)
 leat_outside_tests(cluster probes.py deployment.py lost_records.py peer_secrets.py sessions.py)
 leat_outside_tests(cluster disk_space.py damaged_copies.py unfit_leader.py removed_tokens.py)
-leat_outside_tests(cluster outdated_majority.py raised_epochs.py)
+leat_outside_tests(cluster outdated_majority.py raised_epochs.py end_users.py)
 leat_outside_tests(cluster flipped_metadata.py)
 leat_outside_tests(cluster flipped_metadata.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
 leat_outside_tests(cluster postgres_sessions.py following_builds.py)
