@@ -96,6 +96,7 @@ struct settings_auth {
     unsigned methods; // bits of enum auth_method
     int64_t session_ms;
     const char *tokens;
+    struct jwt_settings jwt;
 };
 
 struct settings_listener {

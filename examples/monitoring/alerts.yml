@@ -248,6 +248,13 @@ groups:
         annotations:
           summary: "A TLS certificate cannot be used ({{ $labels.subject }})"
           runbook: leat docs certificate-rejected
+      - alert: LeatKeysUnreachable
+        expr: leat_problem_start_timestamp_seconds{code="keys-unreachable"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The identity provider's keys cannot be fetched ({{ $labels.subject }})"
+          runbook: leat docs keys-unreachable
       - alert: LeatKeyReadable
         expr: leat_problem_start_timestamp_seconds{code="key-readable"}
         for: 1m

@@ -11,9 +11,17 @@
 enum {
     JWT_BYTES_MAX = 8000,
     JWT_SUBJECT_BYTES_MAX = 251, // with "Jwt:" before it, the longest name of a principal
+    JWT_LEEWAY_MS = 5000,        // the difference of clocks that `exp` and `nbf` allow
+    JWT_CACHE_BYTES_MAX = 16 << 20,
+    JWT_FETCH_PERIOD_MS = 5 * 60 * 1000, // the time between regular fetches of a URL
+    JWT_FETCH_GAP_MS = 2000,             // the least time between any two fetches of a URL
+    JWT_WAIT_MS = 8000,                  // the longest time that a request waits for keys
 };
 
+struct clock;
+struct jwt_settings;
 struct jwt_verifier;
+struct wakeup;
 
 // What keeps a verified token valid. It is a plain value that may be copied.
 struct jwt_login {
@@ -26,6 +34,12 @@ struct jwt_user {
     struct bytes subject; // `sub`: UTF-8 without control characters, not empty, followed by a NUL
     struct value claims;  // a VALUE_DOC_OBJECT, whose `s` is the JSON text (record/json_get.h)
 };
+
+// Creates a verifier without keys, which signals `fetcher` when a fetch becomes due earlier. The
+// arguments must outlive it.
+struct jwt_verifier *jwt_verifier_new(const struct jwt_settings *settings, struct clock *clock,
+                                      struct wakeup *fetcher);
+void jwt_verifier_free(struct jwt_verifier *v);
 
 // Returns whether a bearer token has the form of a JWT, which none of leat's own tokens has.
 bool jwt_has_form(struct bytes token);
@@ -42,5 +56,14 @@ int jwt_verify(struct jwt_verifier *v, struct bytes token, int64_t arrived_ms, s
 bool jwt_login_is_valid(struct jwt_verifier *v, const struct jwt_login *login);
 // Returns whether `auth.jwt.jobs` lists the job, or is not set.
 bool jwt_may_reach_job(const struct jwt_verifier *v, struct bytes job);
+
+// Returns the milliseconds until the keys must be fetched. After 0, the caller fetches them and
+// calls jwt_keys_end_fetch.
+int64_t jwt_keys_begin_fetch(struct jwt_verifier *v);
+// Takes the text of the key set, or BYTES_NULL with the reason in `e`. Fails unless the text has a
+// usable key. `e` must not be NULL.
+int jwt_keys_end_fetch(struct jwt_verifier *v, struct bytes text, struct err *e) LEAT_CHECKED;
+// Returns the sentence of the problem `keys-unreachable`, or NULL.
+const char *jwt_keys_problem(struct jwt_verifier *v, struct arena *a);
 
 #endif

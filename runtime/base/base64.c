@@ -2,8 +2,11 @@
 #include "runtime/base/base64.h"
 
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+static const char base64url_digits[] =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-bool base64_read(struct bytes text, struct arena *a, struct bytes *out)
+static bool base64_decode(const char *alphabet, struct bytes text, struct arena *a,
+                          struct bytes *out)
 {
     uint8_t *to = arena_alloc(a, text.n + 1);
     uint32_t bits = 0;
@@ -12,15 +15,25 @@ bool base64_read(struct bytes text, struct arena *a, struct bytes *out)
     while (text.n > 0 && text.p[text.n - 1] == '=')
         text.n--;
     for (size_t i = 0; i < text.n; i++) {
-        const char *digit = memchr(digits, text.p[i], sizeof digits - 1);
+        const char *digit = memchr(alphabet, text.p[i], sizeof digits - 1);
 
         if (digit == NULL || text.n % 4 == 1)
             return false;
-        bits = (bits & 0xff) << 6 | (uint32_t)(digit - digits);
+        bits = (bits & 0xff) << 6 | (uint32_t)(digit - alphabet);
         if (i % 4 != 0)
             to[out->n++] = (uint8_t)(bits >> (6 - 2 * (i % 4)));
     }
     return true;
+}
+
+bool base64_read(struct bytes text, struct arena *a, struct bytes *out)
+{
+    return base64_decode(digits, text, a, out);
+}
+
+bool base64url_read(struct bytes text, struct arena *a, struct bytes *out)
+{
+    return base64_decode(base64url_digits, text, a, out);
 }
 
 void base64_append(struct buf *out, struct bytes data)

@@ -49,6 +49,17 @@ struct listener_list {
     size_t n;
 };
 
+// The table `auth.jwt` of leat.lua.
+struct jwt_settings {
+    const char *issuer; // NULL if the table is absent
+    const char *audience;
+    const char *keys_url, *keys_file; // exactly one is set
+    bool is_loopback;                 // whether the host of `keys_url` is this machine
+    const char *ca;                   // the authorities for `keys_url`; NULL: the system's
+    const char **jobs;                // the jobs that end users may reach; all if there is none
+    size_t n_jobs;
+};
+
 // The settings of authentication and authorization that apply to the whole server.
 struct auth_config {
     bool enabled; // whether a configured listener authenticates; a token-only one does not count
@@ -57,6 +68,7 @@ struct auth_config {
     size_t n_super_users;
     const char *admin_token; // the token in admin.json, which logs in as User:leat; or NULL
     const char *tokens_file; // the hashes of HTTP tokens, with an external cluster; or NULL
+    struct jwt_settings jwt;
 };
 
 #endif

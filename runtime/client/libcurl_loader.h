@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Lazy loading of libcurl, for the client of a schema registry and for HTTP sinks.
+// Lazy loading of libcurl, for the client of a schema registry, HTTP sinks and single requests.
 #ifndef LEAT_CLIENT_LIBCURL_LOADER_H
 #define LEAT_CLIENT_LIBCURL_LOADER_H
 
 #include <curl/curl.h>
 
+#include "runtime/base/buf.h"
 #include "runtime/base/err.h"
+#include "runtime/base/thread_wakeup.h"
 
 // clang-format off
 #define LIBCURL_FUNCTIONS(X) \
@@ -33,5 +35,19 @@ extern struct libcurl libcurl;
 
 // Loads the library unless it is loaded. Any thread may call this. Fails with LEAT_EUNSUPPORTED.
 int libcurl_load(struct err *e) LEAT_CHECKED;
+
+struct libcurl_request {
+    const char *url;  // begins with http:// or https://
+    const char *ca;   // the file of trusted authorities; NULL: the system's
+    bool is_loopback; // whether to bypass the environment's proxy
+    int timeout_ms;
+    size_t bytes_max;
+    struct wakeup *cancel; // its wakeup_end aborts the request within a second
+};
+
+// Reads the body of a response with status 200 into the empty `body`, once the library is loaded.
+// It blocks, verifies certificates, and follows no redirects. Fails with LEAT_ECONNECT.
+int libcurl_get(const struct libcurl_request *request, struct buf *body,
+                struct err *e) LEAT_CHECKED;
 
 #endif

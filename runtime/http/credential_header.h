@@ -6,7 +6,7 @@
 
 #include "runtime/base/bytes.h"
 
-enum { CREDENTIAL_HEADER_BYTES_MAX = 2048 };
+enum { CREDENTIAL_HEADER_BYTES_MAX = 8192 }; // a JWT with many claims takes several KiB
 
 enum credential_scheme {
     CREDENTIAL_ABSENT,

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Loads GnuTLS with dlopen on first use, so that commands which need no cryptography do not pay for
-// it at startup. Only crypto.c and the tls files include this header.
+// it at startup. Only the crypto and tls files include this header.
 #ifndef LEAT_IO_GNUTLS_LOADER_H
 #define LEAT_IO_GNUTLS_LOADER_H
 
+#include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
@@ -31,6 +32,7 @@
     X(certificate_verify_peers)                                                                    \
     X(credentials_set)                                                                             \
     X(deinit)                                                                                      \
+    X(encode_rs_value)                                                                             \
     X(handshake)                                                                                   \
     X(handshake_set_max_packet_length)                                                             \
     X(handshake_set_timeout)                                                                       \
@@ -52,6 +54,11 @@
     X(psk_free_server_credentials)                                                                 \
     X(psk_set_client_credentials)                                                                  \
     X(psk_set_server_credentials_function)                                                         \
+    X(pubkey_deinit)                                                                               \
+    X(pubkey_import_ecc_raw)                                                                       \
+    X(pubkey_import_rsa_raw)                                                                       \
+    X(pubkey_init)                                                                                 \
+    X(pubkey_verify_data2)                                                                         \
     X(record_recv)                                                                                 \
     X(record_recv_packet)                                                                          \
     X(record_send)                                                                                 \

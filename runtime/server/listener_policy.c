@@ -236,7 +236,7 @@ static void find_warnings(const struct settings *s, bool external, struct listen
     if (!plan->auth.enabled && (s->n_super_users > 0 || s->acls == SETTINGS_OFF))
         warn_in(CODE("setting-without-effect"), out,
                 "`super` and `acls` have no effect while no listener authenticates");
-    if (plan->auth.enabled && external && s->auth.tokens == NULL)
+    if (plan->auth.enabled && external && s->auth.tokens == NULL && s->auth.jwt.issuer == NULL)
         warn_in(CODE("setting-unworkable"), out,
                 "a server on an external cluster has no users: name a file of HTTP "
                 "tokens in auth.tokens");
@@ -276,11 +276,16 @@ int listener_policy_plan(struct settings *s, struct listener_facts facts, struct
         return err_set(e, LEAT_EUSAGE,
                        "auth.tokens is for a server on an external cluster: remove it, and create "
                        "tokens with `leat token add`");
+    if (s->auth.jwt.issuer != NULL && out->http.at[0].methods == 0)
+        return err_set(e, LEAT_EUSAGE,
+                       "auth.jwt needs logins on the HTTP listener, or anyone could query any "
+                       "user's rows: remove auth = false from listen.http");
     out->auth = (struct auth_config){.enabled = enabled,
                                      .acls = enabled && s->acls != SETTINGS_OFF,
                                      .super_users = s->super_users,
                                      .n_super_users = s->n_super_users,
-                                     .tokens_file = s->auth.tokens};
+                                     .tokens_file = s->auth.tokens,
+                                     .jwt = s->auth.jwt};
     find_warnings(s, facts.external_cluster, out);
     add_token_listener(&out->kafka, KAFKA, enabled);
     add_token_listener(&out->http, HTTP, enabled);

@@ -11,6 +11,7 @@
 #include "runtime/io/file.h"
 #include "runtime/io/tls.h"
 #include "runtime/jobs/stored_edition.h"
+#include "runtime/server/access/key_fetcher.h"
 #include "runtime/server/certificates.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/server/deploy/automatic.h"
@@ -335,6 +336,7 @@ static struct http_server *make_http(struct server *s)
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
                             .audit = s->config.audit,
+                            .jwt = s->jwt_keys.verifier,
                             .routes = s->config.api->routes,
                             .live = s->config.api->live,
                             .no_console = s->config.options.no_console,
@@ -346,6 +348,8 @@ static struct http_server *make_http(struct server *s)
 
 static int open_http(struct server *s, struct err *e)
 {
+    if (key_fetcher_start(&s->jwt_keys, e) != 0)
+        return LEAT_EUSAGE;
     if (s->backend->broker != NULL)
         http_logins_of_broker(s->http, s->backend->broker);
     else if (http_logins_of_file(&s->logins, s->http, &s->config.auth, e) != 0)
@@ -430,6 +434,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     pthread_mutex_init(&s->calls_lock, NULL);
     pthread_cond_init(&s->call_done, NULL);
     list_init(&s->main_calls);
+    key_fetcher_init(&s->jwt_keys, &s->config.auth.jwt);
     rc = certificates_open(&s->config, e);
     if (rc == 0)
         rc = level_control_start(c, e);
@@ -492,6 +497,7 @@ void server_stop(struct server *s)
     failover_free(s);
     deployed_jobs_free(s);
     http_logins_deinit(&s->logins);
+    key_fetcher_deinit(&s->jwt_keys);
     if (s->validator != NULL) // the broker's loop uses it, and it uses the registries
         broker_stop(s->backend->broker);
     audit_writer_close(s->audit_writer);

@@ -145,6 +145,7 @@ void server_tick(struct server *s);
 
 const struct server_config *server_settings(const struct server *s);
 struct http_server *server_http(struct server *s);
+struct jwt_verifier *server_jwt_verifier(struct server *s); // NULL without `auth.jwt`
 int64_t server_uptime_ms(const struct server *s);
 
 // Where the server's jobs and routes look schemas up. It is there before jobs are loaded. Without a

@@ -32,6 +32,11 @@ const struct server_config *server_settings(const struct server *s)
     return &s->config;
 }
 
+struct jwt_verifier *server_jwt_verifier(struct server *s)
+{
+    return s->jwt_keys.verifier;
+}
+
 struct http_server *server_http(struct server *s)
 {
     return s->http;

@@ -8,6 +8,7 @@
 #include "runtime/jobs/deploy/rebuild/version_files.h"
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/server/access/http_logins.h"
+#include "runtime/server/access/key_fetcher.h"
 #include "runtime/server/last_known_time.h"
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"
@@ -35,6 +36,7 @@ struct server {
     struct peers *peers;               // NULL without replication
     struct audit_writer *audit_writer; // NULL without an audit trail
     struct http_logins logins;
+    struct key_fetcher jwt_keys;
     struct node_role role;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;

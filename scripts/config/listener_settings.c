@@ -3,6 +3,7 @@
 // Parses the settings of leat.lua for listeners, TLS and authentication. Only the form of each
 // value is checked here; runtime/server/listener_policy.c checks their combination.
 #include "runtime/base/datetime.h"
+#include "runtime/base/host_port_address.h"
 #include "runtime/base/suggest.h"
 #include "scripts/config/settings_reader.h"
 
@@ -128,6 +129,8 @@ static int read_listener_auth(struct loading *x, void *into, const struct value 
     int rc = auth->choice == SETTINGS_TABLE ? read_auth(x, auth, v) : 0;
     if (rc == 0 && auth->tokens != NULL)
         return refuse(x, "tokens apply to the whole server: move them to the top-level auth");
+    if (rc == 0 && auth->jwt.issuer != NULL)
+        return refuse(x, "jwt applies to the whole server: move it to the top-level auth");
     return rc;
 }
 
@@ -157,6 +160,74 @@ static int read_super(struct loading *x, void *into, const struct value *v)
 static int read_acls(struct loading *x, void *into, const struct value *v)
 {
     return v->type == VALUE_BOOL && read_choice(into, v) ? 0 : refuse(x, "must be true or false");
+}
+
+// --- auth.jwt ---
+
+static int read_jwt_text(struct loading *x, void *into, const struct value *v)
+{
+    if (v->type != VALUE_TEXT || v->s.n == 0 || memchr(v->s.p, 0, v->s.n) != NULL)
+        return refuse(x, "must be a string that is not empty");
+    return settings_read_text(x, into, v);
+}
+
+// Whoever can change the keys on their way can log in as any user, so a network needs TLS.
+static int read_keys_url(struct loading *x, struct jwt_settings *jwt, struct bytes text)
+{
+    const char *url = (const char *)arena_copy(&x->out->arena, text).p;
+    bool is_https = bytes_starts(text, BYTES_LIT("https://"));
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (!is_https && !bytes_starts(text, BYTES_LIT("http://")))
+        return refuse(x, "must be a URL that begins with https://, or { file = PATH }");
+    const char *at = url + strlen(is_https ? "https://" : "http://");
+    const char *authority = arena_printf(&x->out->arena, "%.*s", (int)strcspn(at, "/?"), at);
+
+    if (strcspn(url, " \t\r\n") != text.n || address_parse(authority, host, &port, 0) != 0)
+        return refuse(x, "must be https://HOST/PATH, without blanks, a user or a password");
+    jwt->keys_url = url;
+    jwt->is_loopback = address_is_loopback(host);
+    if (!is_https && !jwt->is_loopback)
+        return err_set(x->e, LEAT_ELOAD,
+                       "keys from %s could be replaced on their way: use https://", host);
+    return 0;
+}
+
+static int read_jwt_keys(struct loading *x, void *into, const struct value *v)
+{
+    if (v->type == VALUE_OBJECT)
+        return settings_read_table(x, v, "auth.jwt.keys.", into);
+    return read_keys_url(x, into, v->type == VALUE_TEXT ? v->s : BYTES_LIT(""));
+}
+
+static int read_jwt_jobs(struct loading *x, void *into, const struct value *v)
+{
+    struct value_array list = as_list(v);
+    struct jwt_settings *jwt = into;
+    int rc = list.n > 0 ? 0 : LEAT_ELOAD;
+
+    jwt->jobs = arena_alloc(&x->out->arena, (list.n + 1) * sizeof *jwt->jobs);
+    for (jwt->n_jobs = 0; jwt->n_jobs < list.n && rc == 0; jwt->n_jobs++)
+        rc = read_jwt_text(x, (void *)&jwt->jobs[jwt->n_jobs], &list.items[jwt->n_jobs]);
+    return rc == 0 ? 0 : refuse(x, "must be a list of at least one job's name");
+}
+
+static int read_jwt(struct loading *x, void *into, const struct value *v)
+{
+    const struct jwt_settings *jwt = into;
+    int rc = settings_read_table(x, v, "auth.jwt.", into);
+
+    if (rc != 0)
+        return rc;
+    if (jwt->issuer == NULL || jwt->audience == NULL ||
+        (jwt->keys_url == NULL && jwt->keys_file == NULL))
+        return refuse(x,
+                      "needs issuer, audience and keys, as in { issuer = \"https://id.example\", "
+                      "audience = \"blog\", keys = \"https://id.example/jwks.json\" }");
+    if (jwt->ca != NULL && !bytes_starts(bytes_str(jwt->keys_url), BYTES_LIT("https://")))
+        return refuse(x, "ca applies only to keys from an https:// URL: remove it");
+    return 0;
 }
 
 // --- listen ---
@@ -202,6 +273,10 @@ int settings_read_listeners(struct loading *x, void *into, const struct value *v
 #define IN_LISTENER(field) offsetof(struct settings_listener, field)
 #define IN_TLS(field) offsetof(struct tls_files, field)
 #define IN_AUTH(field) offsetof(struct settings_auth, field)
+#define IN_JWT(field) offsetof(struct jwt_settings, field)
+#define JWT_EXAMPLE(rest)                                                                          \
+    "auth = { jwt = { issuer = \"https://id.example\", audience = \"blog\", " rest " } }"
+#define JWT_URL "keys = \"https://id.example/jwks.json\""
 
 static const struct server_setting rows[] = {
     {settings_read_text, IN_LISTENER(address),
@@ -274,6 +349,39 @@ static const struct server_setting rows[] = {
      .term = {"auth.tokens", "string",
               .about = "With an external cluster: the file with the hashes of HTTP tokens.",
               .example = "kafka = \"kafka-1:9092\", auth = { tokens = \"tokens\" }"}},
+    {read_jwt, IN_AUTH(jwt),
+     .term = {"auth.jwt", "table",
+              .about = "Lets end users log in over HTTP with a JSON Web Token from an identity "
+                       "provider. They reach only queries and commands with `allow`. Like any "
+                       "`auth`, it turns authentication on, so requests without credentials are "
+                       "refused. A token needs `sub` and `exp`; clocks may differ by 5 s.",
+              .example = JWT_EXAMPLE(JWT_URL)}},
+    {read_jwt_text, IN_JWT(issuer),
+     .term = {"auth.jwt.issuer", "string", .about = "The exact value of a token's `iss`.",
+              .example = JWT_EXAMPLE(JWT_URL)}},
+    {read_jwt_text, IN_JWT(audience),
+     .term = {"auth.jwt.audience", "string",
+              .about = "The value that a token's `aud` must be or contain.",
+              .example = JWT_EXAMPLE(JWT_URL)}},
+    {read_jwt_keys,
+     .term = {"auth.jwt.keys", "string|table",
+              .about = "The URL of the provider's public keys, a JSON Web Key Set; `http://` only "
+                       "on loopback. It is fetched every 5 minutes, and for an unknown key at most "
+                       "every 2 s. Keys may be RSA with 2048 to 8192 bits, ECDSA or Ed25519.",
+              .example = JWT_EXAMPLE(JWT_URL)}},
+    {settings_read_path, IN_JWT(keys_file),
+     .term = {"auth.jwt.keys.file", "string",
+              .about = "A file with the key set, instead of a URL. It is reread every second.",
+              .example = JWT_EXAMPLE("keys = { file = \"jwks.json\" }")}},
+    {settings_read_path, IN_JWT(ca),
+     .term = {"auth.jwt.ca", "string",
+              .about = "The PEM file with the authorities to trust for that URL, instead of the "
+                       "system's.",
+              .example = JWT_EXAMPLE(JWT_URL ", ca = \"ca.pem\"")}},
+    {read_jwt_jobs,
+     .term = {"auth.jwt.jobs", "string[]",
+              .about = "The jobs that end users may reach. The default is every job with `allow`.",
+              .example = JWT_EXAMPLE(JWT_URL ", jobs = { \"blog\" }")}},
     {read_super, .term = {"super", "string[]", .about = "The principals that may do everything.",
                           .example = "auth = true, super = { \"User:admin\" }"}},
     {read_acls, IN(acls),

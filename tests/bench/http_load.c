@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// bench_http_load PORT CONNECTIONS REQUESTS KEYS PATH: an HTTP load generator that requests PATH
-// with a random key appended. Each keep-alive connection has one request in flight.
+// bench_http_load PORT CONNECTIONS REQUESTS KEYS PATH [FILE]: an HTTP load generator that requests
+// PATH with a random key appended. Each keep-alive connection has one request in flight. FILE has a
+// line for each key, with the text to append instead, a blank, and a bearer token.
 #include <arpa/inet.h>
 #include <stdbool.h>
 #include <sys/epoll.h>
@@ -15,6 +16,23 @@ struct asker {
     size_t n;
     char answer[4096];
 };
+
+static char **key_lines; // the lines of FILE, each split into two strings; or NULL
+
+static void read_key_lines(const char *path, size_t n)
+{
+    FILE *file = fopen(path, "r");
+
+    key_lines = calloc(n, sizeof *key_lines);
+    for (size_t i = 0; i < n; i++) {
+        if (file == NULL || getline(&key_lines[i], &(size_t){0}, file) < 0 ||
+            strchr(key_lines[i], ' ') == NULL)
+            bench_die(path);
+        key_lines[i][strcspn(key_lines[i], "\n")] = 0;
+        key_lines[i][strcspn(key_lines[i], " ")] = 0;
+    }
+    fclose(file);
+}
 
 static void asker_connect(struct asker *a, uint16_t port, int poller)
 {
@@ -30,9 +48,17 @@ static void asker_connect(struct asker *a, uint16_t port, int poller)
 
 static void asker_send(struct asker *a, const char *path, size_t key)
 {
-    char text[512];
-    int n =
-        snprintf(text, sizeof text, "GET %.400s%zu HTTP/1.1\r\nHost: localhost\r\n\r\n", path, key);
+    char text[4096];
+    int n;
+
+    if (key_lines == NULL)
+        n = snprintf(text, sizeof text, "GET %.400s%zu HTTP/1.1\r\nHost: localhost\r\n\r\n", path,
+                     key);
+    else
+        n = snprintf(
+            text, sizeof text,
+            "GET %.400s%.400s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %.3000s\r\n\r\n",
+            path, key_lines[key], key_lines[key] + strlen(key_lines[key]) + 1);
 
     a->n = 0;
     a->asked_ns = bench_now_ns();
@@ -58,8 +84,8 @@ static bool asker_receive(struct asker *a)
 
 int main(int argc, char **argv)
 {
-    if (argc != 6)
-        bench_die("usage: bench_http_load PORT CONNECTIONS REQUESTS KEYS PATH");
+    if (argc != 6 && argc != 7)
+        bench_die("usage: bench_http_load PORT CONNECTIONS REQUESTS KEYS PATH [FILE]");
     size_t n_askers = strtoul(argv[2], NULL, 10), n = strtoul(argv[3], NULL, 10);
     size_t keys = strtoul(argv[4], NULL, 10), sent = 0, done = 0;
     struct asker *askers = calloc(n_askers, sizeof *askers);
@@ -67,6 +93,8 @@ int main(int argc, char **argv)
     uint64_t seed = 1, began = bench_now_ns();
     int poller = epoll_create1(0);
 
+    if (argc == 7)
+        read_key_lines(argv[6], keys);
     for (; sent < n_askers; sent++) {
         asker_connect(&askers[sent], (uint16_t)strtoul(argv[1], NULL, 10), poller);
         asker_send(&askers[sent], argv[5], bench_random(&seed) % keys);

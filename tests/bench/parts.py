@@ -52,6 +52,7 @@ PARTS = {
         "debezium_capture.py --pairs 3 --changes 100000 --warm-up 600000",
         "commands.py",
         "queries.py",
+        "jwt_overhead.py",
         "purge.py",
     ],
     "cluster": [

@@ -128,6 +128,8 @@ static void allow_settings(struct allowed *a, const struct serve_settings *s)
     allow_tls_files(a, c->peer.tls);
     allow_around(a, c->peer.secret_file);
     allow_around(a, c->auth.tokens_file);
+    allow_around(a, c->auth.jwt.keys_file);
+    allow_around(a, c->auth.jwt.ca);
     allow_around(a, s->file.registry.password_file);
     allow_around(a, s->file.registry.ca);
     for (size_t i = 0; i < s->file.sinks.n; i++)

@@ -16,7 +16,8 @@
 // number of logins in progress is limited, in all and for each address.
 //
 // A request also waits here, delayed again and again, while its console session or login code may
-// be on its way from another node. After SESSION_WAIT_MS it gets 503.
+// be on its way from another node. After SESSION_WAIT_MS it gets 503. A JWT waits in the same
+// way for the identity provider's keys, and jwt_verify limits that time.
 #include "runtime/auth/authorizer.h"
 #include "runtime/auth/login_throttle.h"
 #include "runtime/auth/password_check.h"
@@ -105,7 +106,11 @@ static void login_run(struct thread_pool_task *t)
     struct http_server *s = r->call.server;
 
     ASSERT(r->state == REQUEST_SUSPENDED && r->login.due_ms == 0);
-    if (!s->stopping && r->login.awaits_session) {
+    if (!s->stopping && r->login.awaits_keys) {
+        r->login.awaits_keys = false;
+        if (!authenticate(r) && delay(r, 1))
+            return;
+    } else if (!s->stopping && r->login.awaits_session) {
         bool is_decided = authenticate(r);
 
         if (!is_decided && may_await_session(r) && delay(r, 1))
@@ -164,9 +169,11 @@ bool password_login_begin(struct request *r)
 
     if (!admit(r)) {
         // This counts as a failure, since it reveals that the password is not the cached one.
-        if (!r->login.awaits_session)
+        if (!r->login.awaits_session && !r->login.awaits_keys)
             (void)login_throttle_record(s->config.throttle, r->address, false);
-        give_up(r, r->login.awaits_session
+        give_up(r, r->login.awaits_keys
+                       ? "the identity provider's keys are being fetched: try again"
+                   : r->login.awaits_session
                        ? NOT_ARRIVED
                        : "too many passwords are being checked at once: try again");
         return false;

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "runtime/auth/jwt_verifier.h"
 #include "runtime/io/lease.h"
 #include "runtime/jobs/actions/sink_backlog.h"
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
@@ -211,6 +212,8 @@ static void refresh(struct monitor *m)
         f->node = node;
     }
     refresh_certificates(m, c->certificates);
+    if (server_jwt_verifier(m->server) != NULL)
+        f->jwt_keys_problem = jwt_keys_problem(server_jwt_verifier(m->server), &m->arena);
     refresh_disk(m);
     refresh_jobs(m);
 }

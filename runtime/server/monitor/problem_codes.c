@@ -13,6 +13,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_JOB_STOPPED] = "job-stopped",
     [PROBLEM_NO_OWNER] = "no-owner",
     [PROBLEM_DISK_FULL] = "disk-full",
+    [PROBLEM_KEYS_UNREACHABLE] = "keys-unreachable",
     [PROBLEM_RECORDS_AT_RISK] = "records-at-risk",
     [PROBLEM_RECORDS_REMOVED] = "records-removed",
     [PROBLEM_UNDER_REPLICATED] = "under-replicated",

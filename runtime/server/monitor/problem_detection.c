@@ -367,6 +367,8 @@ static void find_in_server(struct search *s)
         mark_outage_if_active(s, "the disk is full; see `leat status`");
     for (size_t i = 0; i < f->n_certificates; i++)
         find_in_certificate(s, &f->certificates[i]);
+    if (f->jwt_keys_problem != NULL)
+        add(s, PROBLEM_KEYS_UNREACHABLE, "%s", f->jwt_keys_problem);
     if (f->open_host != NULL)
         add(s, PROBLEM_INSECURE, "The server listens on %s without %s", f->open_host,
             f->open_host_authenticates ? "TLS" : "authentication");

@@ -134,6 +134,7 @@ struct server_snapshot {
     struct job_snapshot *jobs;
     const struct group_snapshot *groups; // consumer groups, up to 5 s old
     const struct tls_status *certificates;
+    const char *jwt_keys_problem; // why the keys of `auth.jwt` are missing or old, or NULL
     const struct retention_note *retention; // from the last retention pass
     size_t n_jobs, n_groups, n_certificates, n_retention;
 };

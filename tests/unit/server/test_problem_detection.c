@@ -218,6 +218,9 @@ static void inject(struct fixture *x, enum problem_kind kind)
     case PROBLEM_CERTIFICATE_REJECTED:
         SAY(x->certificate.reload_error, "the key does not match");
         break;
+    case PROBLEM_KEYS_UNREACHABLE:
+        x->facts.jwt_keys_problem = "End users cannot log in";
+        break;
     case PROBLEM_KEY_READABLE:
         x->certificate.key_is_public = true;
         break;
