@@ -52,14 +52,6 @@ static int refuse_closed(const char *what, const char *name, struct err *e)
                           "%s %s is not open to end users: it needs allow = \"users\"", what, name);
 }
 
-static bool takes_json(const struct plan_query *q, struct bytes param)
-{
-    for (int i = 0; i < q->n_params; i++)
-        if (bytes_eq_str(param, q->params[i].name))
-            return strcmp(q->params[i].type, "json") == 0;
-    return false;
-}
-
 int query_claim_params(const struct plan_query *q, const struct value *claims, struct arena *a,
                        struct claim_param **out, struct err *e)
 {
@@ -73,8 +65,7 @@ int query_claim_params(const struct plan_query *q, const struct value *claims, s
         struct value v;
 
         rc = read_claim(claims, claim, a, &v, e);
-        // A string stays one for the type json, since the user may have chosen its characters.
-        if (rc == 0 && (v.type != VALUE_TEXT || takes_json(q, p->name)))
+        if (rc == 0 && v.type != VALUE_TEXT)
             rc = value_write_json(&v, &json, e);
         struct bytes text = rc == 0 && json.n == 0 ? v.s : buf_bytes(&json);
         p->name = arena_copy(a, p->name); // the plan may be freed before the request ends

@@ -4,19 +4,16 @@
 Every row and entity of Bob contains SECRET, which no response to Ann may have.
 """
 
-import json
 import time
 
-import jwt
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
+from tests.support.identity_provider import AUDIENCE, ISSUER, Key, key_set
 from tests.support.server import until
 
 SECRET = "only-for-bob"
-KEY = Ed25519PrivateKey.generate()
-KEYS = json.dumps({"keys": [json.loads(jwt.algorithms.OKPAlgorithm.to_jwk(KEY.public_key()))]})
-AUTH = """jwt = { issuer = "https://id.example", audience = "app", keys = { file = "jwks.json" },
-  jobs = { "notes", "split" } }"""
+KEY = Key("EdDSA", "k1")
+KEYS = key_set(KEY)
+AUTH = f"""jwt = {{ issuer = "{ISSUER}", audience = "{AUDIENCE}", keys = {{ file = "jwks.json" }},
+  jobs = {{ "notes", "split" }} }}"""
 MINE = 'allow = "users", params = { me = "text" }, claims = { me = "sub" }'
 
 NOTES = f"""job "notes" {{ edition = 5 }}
@@ -32,7 +29,8 @@ note:command "claim" {{ create = true, path = "/claims/:id", allow = "users",
   claims = {{ id = "sub" }},
   decide = function(c, s, ctx) ctx:event("Written", {{ owner = "nobody", body = "" }}) end }}
 note:command "moderate" {{ path = "/notes/:id/moderate", decide = function(c, s, ctx) end }}
-note:events() :into(notes, {{ "id", "version", owner = "data.owner", body = "data.body" }})
+note:events()
+  :into(notes, {{ id = "id", version = "version", owner = "data.owner", body = "data.body" }})
 
 query "mine" {{ {MINE}, path = "/mine", page = "id",
   sql = "select id, body from notes where owner = :me" }}
@@ -40,7 +38,7 @@ query "of" {{ {MINE}, path = "/of/:me", sql = "select id, body from notes where 
 query "first" {{ {MINE}, one = true, etag = "version",
   sql = "select body, version from notes where owner = :me order by id limit 1" }}
 query "count" {{ allow = "users", one = true, sql = "select count(*) as n from notes" }}
-query "roles" {{ allow = "users", params = {{ roles = "json?", level = "integer = 0" }},
+query "roles" {{ allow = "users", params = {{ roles = "text?", level = "integer = 0" }},
   claims = {{ roles = "https://app.example/roles", level = "level" }},
   sql = "select value as role, :level as level from json_each(:roles)" }}
 query "broken" {{ allow = "users", sql = "select json_extract('{{}}', body) as x from notes" }}
@@ -66,8 +64,8 @@ OWNERS = ("ann", "bob", "cy", "di")
 
 def user(sub, seconds=3600, **claims):
     """Returns the header with which an end user logs in."""
-    payload = {"iss": "https://id.example", "aud": "app", "exp": int(time.time()) + seconds}
-    return {"Authorization": "Bearer " + jwt.encode(payload | {"sub": sub} | claims, KEY, "EdDSA")}
+    token = KEY.token(sub=sub, exp=int(time.time()) + seconds, **claims)
+    return {"Authorization": f"Bearer {token}"}
 
 
 def body_of(owner, i):

@@ -2,6 +2,7 @@
 """An end user's requests to a node that forwards them: the owner sees the same user."""
 
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from tests.support.cluster import Cluster, Node
 from tests.support.end_user_jobs import bodies, body_of, user
 from tests.support.kafka_acl_client import Client
 from tests.support.sasl_client import LoginError
-from tests.support.server import main
+from tests.support.server import leat, main
 
 
 class SecuredNode(Node):
@@ -30,8 +31,10 @@ class SecuredNode(Node):
 class Forwarded(unittest.TestCase):
     def test_the_owner_sees_the_same_user(self):
         settings = f'return {{ auth = {{ by = {{ "plain" }}, {jobs.AUTH} }} }}'
-        cluster = self.enterContext(
-            Cluster(*jobs.OPTIONS, jobs=jobs.JOBS, kind=SecuredNode, settings=settings))
+        secret = str(Path(self.enterContext(tempfile.TemporaryDirectory()), "secret"))
+        leat("nodes", "secret", secret)
+        cluster = self.enterContext(Cluster(*jobs.OPTIONS, "--secret", secret, jobs=jobs.JOBS,
+                                            kind=SecuredNode, settings=settings))
         jobs.fill(cluster.leader())
         node, ann = cluster.followers()[0], user("ann")
 

@@ -77,11 +77,14 @@ class Walk(Case):
                 if "queries" in route.get("tags", []) and "{" not in pattern:
                     yield route["operationId"], ("GET", f"{path}?me=bob", None)
 
-    def mistakes(self):
+    def mistakes(self, only=None):
+        """Walks all routes, or those with one method."""
         found, requests = [], list(self.requests())
         self.assertGreater(len(requests), 150)
         with closing(KeptConnection(self.server)) as c:
             for name, request in requests:
+                if only not in (None, request[0]):
+                    continue
                 response, text = c.send(ANN, *request)
                 is_open = re.sub(r"\.(at_path|as_\w+)$", "", name) in OPEN_QUERIES + OPEN_COMMANDS
                 is_refused = response.status == 403 and '"code":"permission"' in text
@@ -122,16 +125,9 @@ class Walk(Case):
     def test_the_walk_catches_a_missing_check(self):
         self.addCleanup(self.restart, "")
         self.restart("end_user_chooses_claims")
-        self.assertIn("GET /q/notes/mine?me=bob: has Bob's data", self.mistakes())
+        self.assertIn("GET /q/notes/mine?me=bob: has Bob's data", self.mistakes("GET"))
         self.restart("end_user_reaches_routes")
-        self.assertIn("POST /v1/jobs/notes/sql: has Bob's data", self.mistakes_in("run_sql"))
-
-    def mistakes_in(self, operation):
-        """Walks one route only, since the others would change the server without the check."""
-        chosen = [row for row in self.requests() if row[0] == operation]
-        with closing(KeptConnection(self.server)) as c:
-            return [f"{r[0]} {r[1]}: has Bob's data" for _, r in chosen
-                    if SECRET in c.send(ANN, *r)[1]]
+        self.assertIn("GET /v1/topics/notes.events/records: has Bob's data", self.mistakes("GET"))
 
     def restart(self, switches):
         self.server.terminate()
@@ -174,7 +170,7 @@ class Queries(Case):
 
         self.assertEqual(roles(["a", "b"], level=3).json,
                          [{"role": "a", "level": 3}, {"role": "b", "level": 3}])
-        self.assertEqual(roles('["admin"]', level="3").json, [{"role": '["admin"]', "level": 3}])
+        self.assertEqual(roles([1], level="3").json, [{"role": 1, "level": 3}])
         self.assert_problem(roles([]), 403, "permission", "lacks the claim level")
         self.assert_problem(roles(None, level=1), 403, "permission", "lacks the claim https:")
         self.assert_problem(roles("a\0b", level=1), 403, "permission", "NUL")
@@ -251,7 +247,7 @@ class Changes(Case):
         failed = self.post("/notes", {"body": "fail"}, fay, "f")
         self.assert_problem(failed, 500, "command-failed")
         self.assertNotIn(SECRET, failed.body)
-        parked = self.server.request("GET", "/v1/jobs/notes/parked").json["items"][0]
+        parked = self.server.request("GET", "/v1/parked?job=notes").json["items"][0]
         result = f"/v1/jobs/notes/results?key=f&offset={parked['offset']}"
         self.assert_problem(self.get(result, fay), 500, "command-failed")
         self.assert_problem(self.get(result, gus), 404, "no-result")

@@ -9,7 +9,7 @@ member:command "join" { create = true, params = { age = "integer" },
   allow = "users", claims = { id = "sub", age = "age" },
   decide = function(c, s, ctx) ctx:event("Joined", { age = c.age, user = ctx.user }) end }
 member:command "check" { decide = function(c, s, ctx) end }
-member:events() :into(members, { "id", age = "data.age", joined_by = "data.user" })
+member:events() :into(members, { id = "id", age = "data.age", joined_by = "data.user" })
 
 query "mine" { allow = "users", params = { me = "text" }, claims = { me = "sub" },
   sql = "select * from members where id = :me" }
