@@ -12,10 +12,10 @@
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
 #include "runtime/http/command_paths.h"
-#include "runtime/http/end_users.h"
 #include "runtime/http/forwarding.h"
+#include "runtime/http/login/end_users.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/entities/command_caller.h"
-#include "runtime/plan/plan_access.h"
 
 enum { WAIT_MS = 5000, WAIT_MS_MAX = 60000 };
 

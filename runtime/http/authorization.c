@@ -23,8 +23,8 @@
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
-#include "runtime/http/end_users.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/http/login/end_users.h"
 #include "runtime/io/tls.h"
 
 enum { NAME_SHOWN_MAX = 250 };

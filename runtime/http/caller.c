@@ -19,8 +19,8 @@
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/plan.h"
-#include "runtime/plan/plan_access.h"
 #include "runtime/schema/subject_topic.h"
 
 #define SCHEMAS_TOPIC_NAME "_schemas"

@@ -16,8 +16,8 @@
 // read from disk stay on the workers; only the first slow read blocks the I/O thread.
 #include "runtime/http/command_paths.h"
 #include "runtime/http/confirmed_responses.h"
-#include "runtime/http/end_users.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/http/login/end_users.h"
 #include "runtime/http/query_route.h"
 #include "runtime/http/rows_csv_ndjson.h"
 #include "runtime/http/shard_routing.h"

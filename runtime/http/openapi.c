@@ -8,7 +8,7 @@
 #include "runtime/http/openapi_commands.h"
 #include "runtime/http/openapi_text.h"
 #include "runtime/http/rows_csv_ndjson.h"
-#include "runtime/plan/plan_access.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/record/json_put.h"
 
 // Returns the parameter names of a URL pattern such as "/a/:b", by matching it against itself.

@@ -3,8 +3,8 @@
 
 #include "runtime/http/command_paths.h"
 #include "runtime/http/openapi_text.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/entities/command_defaults.h"
-#include "runtime/plan/plan_access.h"
 #include "runtime/record/json_get.h"
 
 struct openapi_command {

@@ -28,9 +28,9 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/base/random.h"
-#include "runtime/http/end_users.h"
 #include "runtime/http/export/export_queue.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/http/login/end_users.h"
 
 enum {
     STREAMS_MAX = 8192,

@@ -14,7 +14,7 @@
 // it. Lines are collected before they are printed, for the width of the columns.
 #include "runtime/plan/explain.h"
 
-#include "runtime/plan/plan_access.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/settings/setting_explain.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/base/plural.h"

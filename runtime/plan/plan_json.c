@@ -5,7 +5,7 @@
 // (projections/deploy/sketch.c). The JSON has the declarations in file order, and the operator ids
 // and fingerprints from plan_finish. A function appears as its line and a hash of its code.
 #include "runtime/base/limits.h"
-#include "runtime/plan/plan_access.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/settings/setting_json.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/record/json_put.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/editions/editions.h"
-#include "runtime/plan/plan_access.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/timestamp.h"

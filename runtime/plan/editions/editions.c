@@ -5,6 +5,7 @@
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/moved_nulls.h"
@@ -12,7 +13,6 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/path_patterns.h"
-#include "runtime/plan/plan_access.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"

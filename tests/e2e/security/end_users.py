@@ -296,6 +296,22 @@ class Changes(Case):
         self.deploy(NOTES)
         self.assert_problem(self.post("/notes/ann-1/moderate", {}), 403, "permission")
 
+    def test_the_version_that_serves_decides(self):
+        s = self.server
+        held = jobs.SPLIT.replace("version = 1", "version = 2")
+        held = held.replace('"everything" {', '"everything" { allow = "users",')
+        held = held.replace(f'"keyed" {{ {MINE}', '"keyed" { params = { me = "text" }')
+        s.file("split.lua", held)
+        s.leat("switch", "split", "--hold", code=None)
+        s.terminate()
+        s.start()  # version 1 still serves, but the file has only version 2
+        until("version 1 serves", lambda: self.get("/q/split/merged").status == 200)
+        self.assertEqual(bodies(self.get("/q/split/keyed")), ["ann-1", "ann-2"])
+        self.assert_problem(self.get("/q/split/everything"), 403, "permission")
+        until("it switches", lambda: s.leat("switch", "split", code=None).code == 0)
+        until("version 2 serves", lambda: self.get("/q/split/everything").status == 200)
+        self.assert_problem(self.get("/q/split/keyed"), 403, "permission")
+
 
 class Language(unittest.TestCase):
     def run_on(self, command, code, status):

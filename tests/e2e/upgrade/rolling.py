@@ -35,6 +35,7 @@ from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "c
 """
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
 EDITION_5 = (ROOT / "tests/golden/edition-5.lua").read_text()
+END_USERS = (ROOT / "tests/golden/end-users.lua").read_text()
 ABSENT_VIEWS = (ROOT / "tests/golden/absent-views.lua").read_text()
 PREVIOUS_LEVEL, LEVEL = 2, 3
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
@@ -128,8 +129,9 @@ class OneRelease(Hosting):
         self.start()
         self.runs_edition(4)
         first = self.processes[0]
-        first.file("j.lua", EDITION_5)
-        self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "j")
+        for code in END_USERS, EDITION_5:
+            first.file("j.lua", code)
+            self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "j")
         self.succeeds(first, "nodes", "raise")
         self.succeeds(first, "reload", "j")
         self.runs_edition(5)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/plan_access.h"
+#include "runtime/plan/access/plan_access.h"
 
 #include <string.h>
 

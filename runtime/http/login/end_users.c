@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/http/end_users.h"
+#include "runtime/http/login/end_users.h"
 
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/http/shard_routing.h"
-#include "runtime/plan/plan_access.h"
+#include "runtime/plan/access/plan_access.h"
 
 // The requests and streams of one user. It is well below the server's limits on those that wait.
 enum { END_USER_REQUESTS_MAX = 64 };
