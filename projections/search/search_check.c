@@ -42,9 +42,9 @@ static int hash_index(struct db *db, const char *fts, struct arena *a, uint64_t 
                                   " WHERE id = 1 AND EXISTS (SELECT 1 FROM %s_docsize)",
                                   fts, fts, fts),
                      NULL, hash_row, hash, e);
-    int dropped =
-        db_exec(db, "DROP TABLE IF EXISTS temp._leat_terms; DROP TABLE IF EXISTS temp._leat_positions",
-                rc == 0 ? e : NULL);
+    int dropped = db_exec(
+        db, "DROP TABLE IF EXISTS temp._leat_terms; DROP TABLE IF EXISTS temp._leat_positions",
+        rc == 0 ? e : NULL);
     return rc != 0 ? rc : dropped;
 }
 
@@ -58,10 +58,12 @@ static int copy_texts(struct db *from, struct db *to, const struct search_layout
         columns = arena_printf(a, "%s, c%d", columns, i);
         values = arena_printf(a, "%s, ?", values);
     }
-    int rc = db_prepare(to, arena_printf(a, "INSERT INTO %s (%s) VALUES (%s)", s->fts, columns, values),
-                        &insert, e);
+    int rc =
+        db_prepare(to, arena_printf(a, "INSERT INTO %s (%s) VALUES (%s)", s->fts, columns, values),
+                   &insert, e);
     if (rc == 0)
-        rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row, e);
+        rc = db_prepare(from, arena_printf(a, "SELECT %s FROM %s_content", columns, s->fts), &row,
+                        e);
     while (rc == 0 && (rc = db_next(row, e)) == 1) {
         db_bind_args(insert, DB_ARGS(db_int(db_column_int(row, 0))));
         for (int i = 1; i <= s->n_columns; i++)
@@ -118,27 +120,26 @@ static int check_index(struct db *db, const struct jobtable *t, struct arena *a,
     return err_wrap(e, rc, "the search index of %s", t->name);
 }
 
-static int check_indexes(struct db *db, const struct ddl *d, struct err *e)
+int search_check(struct store *store, struct err *e)
 {
+    struct jobfile *jf = jobfile_of(store);
     struct arena a = {0};
     int rc = 0;
 
-    for (const struct jobtable *t = d->tables; t < d->tables + d->n_tables && rc == 0; t++) {
-        if (t->search != NULL)
-            rc = db_query_exists(db,
-                                 "SELECT 1 FROM _leat_parts WHERE kind = 'search' AND name = ?1"
-                                 " AND content = ?2",
-                                 DB_ARGS(db_str(t->name), db_str(t->search->definition)), e);
-        if (rc == 1)
-            rc = check_index(db, t, &a, e);
-    }
+    for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
+        if (jf->ddl.tables[i].search != NULL)
+            rc = check_index(jf->db, &jf->ddl.tables[i], &a, e);
     arena_deinit(&a);
     return rc;
 }
 
-int search_check(struct store *store, struct err *e)
+static int check_if_current(struct db *db, const struct jobtable *t, struct arena *a, struct err *e)
 {
-    return check_indexes(jobfile_of(store)->db, &jobfile_of(store)->ddl, e);
+    int rc = db_query_exists(
+        db, "SELECT 1 FROM _leat_parts WHERE kind = 'search' AND name = ?1 AND content = ?2",
+        DB_ARGS(db_str(t->name), db_str(t->search->definition)), e);
+
+    return rc == 1 ? check_index(db, t, a, e) : rc;
 }
 
 int search_check_file(struct db *db, struct err *e)
@@ -156,8 +157,9 @@ int search_check_file(struct db *db, struct err *e)
         rc = ddl_build_stored(db, p, &a, &d, e);
     if (rc == 0 && p != NULL)
         rc = sql_functions_install(db, e);
-    if (rc == 0 && p != NULL)
-        rc = check_indexes(db, &d, e);
+    for (int i = 0; i < d.n_tables && rc == 0; i++)
+        if (d.tables[i].search != NULL)
+            rc = check_if_current(db, &d.tables[i], &a, e);
     arena_deinit(&a);
     plan_free(p);
     buf_deinit(&json);

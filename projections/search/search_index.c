@@ -161,7 +161,9 @@ static int read_id(struct db_stmt *s, int64_t *id, struct err *e)
 
     *id = rc == 1 ? db_column_int(s, 0) : 0;
     db_reset(s);
-    return rc == 0 ? err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged") : rc < 0 ? rc : 0;
+    return rc == 0  ? err_set(e, LEAT_ECORRUPT, "the table of its keys is damaged")
+           : rc < 0 ? rc
+                    : 0;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -199,16 +201,22 @@ static int update_noted(struct db *db, struct search_index *x, struct err *e)
     return rc == 0 ? update_entries(x, first_new, INT64_MAX, e) : rc;
 }
 
+// Has FTS5 write its new terms now, and not within the time limit of a job's next statement. It
+// also closes its blob handle, which as a running statement would prevent changes of the schema.
+static int sync_fts(struct db *db, struct err *e)
+{
+    int rc = db_savepoint(db, e);
+
+    return rc == 0 ? db_release(db, e) : rc;
+}
+
 static int update_index(struct db *db, struct search_index *x, struct err *e)
 {
     int rc = x->is_unknown ? db_exec(db, x->layout->add_keys, e) : update_noted(db, x, e);
 
     if (rc == 0 && x->is_unknown)
         rc = update_entries(x, 0, INT64_MAX, e);
-    // FTS5 writes its terms now, and not within the time limit of a job's next statement.
-    if (rc == 0)
-        rc = db_savepoint(db, e);
-    return rc == 0 ? db_release(db, e) : rc;
+    return rc == 0 ? sync_fts(db, e) : rc;
 }
 
 int search_index_flush(struct jobfile *jf, struct err *e)
@@ -283,10 +291,11 @@ static int create_if_missing(struct jobfile *jf, struct search_index *x, struct 
     x->is_unknown = rc == 0 && db_changes(jf->db) > 0;
     if (!x->is_unknown)
         return rc;
-    return db_exec(jf->db,
+    rc = db_exec(jf->db,
                    arena_printf(&jf->arena, "%s INSERT INTO %s (%s, rank) VALUES ('hashsize', %d)",
                                 s->create, s->fts, s->fts, TERMS_BYTES),
                    e);
+    return rc == 0 ? sync_fts(jf->db, e) : rc;
 }
 
 static int prepare_statements(struct jobfile *jf, struct search_index *x, struct err *e)
@@ -310,7 +319,8 @@ static int prepare_statements(struct jobfile *jf, struct search_index *x, struct
         [KEY_FIND] = arena_printf(a, "SELECT id FROM %s WHERE %s", s->keys, is_key),
         [KEY_DROP] = arena_printf(a, "DELETE FROM %s WHERE id = ?", s->keys),
         [STALE] = s->stale,
-        [TEXT_ADD] = arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, texts),
+        [TEXT_ADD] =
+            arena_printf(a, "INSERT INTO %s (rowid%s) VALUES (?%s)", s->fts, columns, texts),
         [TEXT_DROP] = arena_printf(a, "DELETE FROM %s WHERE rowid = ?", s->fts)};
 
     for (int i = 0; i < N_SQL && rc == 0; i++)
@@ -324,8 +334,8 @@ static int open_index(struct jobfile *jf, int table, struct err *e)
     size_t n = (size_t)t->search->stored->n_pk;
 
     if (jf->search == NULL)
-        jf->search = heap_zalloc(sizeof *jf->search +
-                                 (size_t)jf->ddl.n_tables * sizeof *jf->search->tables);
+        jf->search =
+            heap_zalloc(sizeof *jf->search + (size_t)jf->ddl.n_tables * sizeof *jf->search->tables);
     struct search_index *x = &jf->search->tables[table];
 
     *x = (struct search_index){.table = t->name,
@@ -373,7 +383,8 @@ int search_index_rewrite(struct store *store, struct err *e)
     int rc = db_begin(jf->db, e);
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct search_layout *s = jf->ddl.tables[i].search;
-        char *sql = s ? heap_printf("INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts) : NULL;
+        char *sql =
+            s ? heap_printf("INSERT INTO %s (%s) VALUES ('rebuild')", s->fts, s->fts) : NULL;
 
         rc = sql != NULL ? db_exec(jf->db, sql, e) : 0;
         heap_free(sql);
