@@ -5,8 +5,8 @@
     tests/bench/jwt_overhead.py [--users N] [--pairs N] [--requests N]
 
 Each request reads the row of a random user. The JWT has the user in `sub`, and the other request
-has it in a parameter. The JWTs are signed by RS256 and have a provider's usual claims. All have been
-verified before, except in the last row. The exit code is 1 if the target is missed.
+has it in a parameter. The JWTs are signed by RS256 and have a provider's usual claims. All have
+been verified before, except in the last row. The exit code is 1 if the target is missed.
 """
 
 import argparse

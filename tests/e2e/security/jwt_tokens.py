@@ -59,7 +59,7 @@ class Case(unittest.TestCase):
     def accepts(self, token, subject="ann"):
         answer = self.ask(token)
         self.assertEqual(answer.status, 200, answer.body)
-        self.assertEqual(answer.json["rows"][0]["me"], subject)
+        self.assertEqual(answer.json, [{"me": subject, "posts": 0}])
 
     def refuses(self, token, reason):
         answer = self.ask(token)
@@ -131,7 +131,8 @@ class Tokens(Case):
         for name in "None", "rs256", "", None:
             self.refuses(assembled({"alg": name, "kid": "rsa"}, lambda _: b""), "`alg`")
         for name, kid, size in ("RS256", "rsa", 0), ("RS256", "rsa", 256), ("ES256", "ec", 64):
-            self.refuses(assembled({"alg": name, "kid": kid}, lambda _, n=size: bytes(n)), "signature")
+            zeros = assembled({"alg": name, "kid": kid}, lambda _, n=size: bytes(n))
+            self.refuses(zeros, "signature")
         self.refuses(rsa.token("PS256"), "signature")
         self.refuses(curve.token(header={"kid": "rsa"}), "signature")
         self.refuses(curve.token("ES384"), "signature")
@@ -268,7 +269,7 @@ class Settings(Case):
     def test_leat_check(self):
         server = self.prepare("return {}")
         url = '"https://id.example/jwks.json"'
-        table = f'{{ issuer = "i", audience = "a", keys = {url} }}'
+        own = f'{{ jwt = {{ issuer = "i", audience = "a", keys = {url} }} }}'
         for keys in url, '"http://localhost:9000/k"', '"http://[::1]/k"', '{ file = "k.json" }':
             done = leat("check", server.file("leat.lua", settings(keys)))
             self.assertIn("authentication on: ok", done.out)
@@ -285,7 +286,7 @@ class Settings(Case):
             (settings(url).replace('"blog"', '""'), "not empty"),
             (settings(url, more='listen = { http = { at = "127.0.0.1:1", auth = false } }'),
              "remove auth = false"),
-            (f'return {{ listen = {{ http = {{ at = "127.0.0.1:1", auth = {{ jwt = {table} }} }} }} }}',
+            (f'return {{ listen = {{ http = {{ at = "127.0.0.1:1", auth = {own} }} }} }}',
              "top-level auth"),
         ):
             with self.subTest(text):
