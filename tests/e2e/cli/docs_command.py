@@ -148,8 +148,8 @@ class Pages(unittest.TestCase):
 
 class Terms(unittest.TestCase):
     def test_needs_of_applications_have_short_answers(self):
-        for term, answer in (("full-text", "Not supported.*PostgreSQL"),
-                             ("jwt", "Not supported.*gateway"), ("gdpr", "`leat purge` removes"),
+        for term, answer in (("full-text", "the option `search`"),
+                             ("jwt", "http_origins.*auth.jwt"), ("gdpr", "`leat purge` removes"),
                              ("erase", "`leat purge` removes"), ("upcast", "evolve"),
                              ("enrich", ":join.*:http"), ("metabase", ":postgres"),
                              ("duckdb", "NAME.csv")):
