@@ -31,7 +31,7 @@ FORM = """<!doctype html><html lang="en"><title>Sign in</title><link rel="icon" 
 
 def token_of(user: str) -> str:
     claims = {"iss": ISSUER, "aud": "blog", "sub": user, "exp": int(time.time()) + LIFETIME_S}
-    return jwt.encode(claims, KEY, "RS256", {"kid": KEY_ID})
+    return str(jwt.encode(claims, KEY, "RS256", {"kid": KEY_ID}))
 
 
 class Handler(BaseHTTPRequestHandler):
