@@ -27,8 +27,10 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
+#include "runtime/base/random.h"
 #include "runtime/http/export/export_queue.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/http/login/end_users.h"
 
 enum {
     STREAMS_MAX = 8192,
@@ -262,19 +264,23 @@ static bool request_begin(struct request *r, const char *url, const char *verb, 
     char authority[256];
 
     request_begin_reading(r, verb, target_path(url, authority, sizeof authority));
+    if (c->server->config.unavailable == NULL && !access_host(c, authority, version))
+        return true;
+    if (cors_answer_preflight(r))
+        return true;
     if (c->server->config.unavailable != NULL) {
+        cors_classify(r);
         http_answer_problem(&c->answer, 503, NULL, "%s", c->server->config.unavailable);
         http_answer_header(&c->answer, "Retry-After", "1");
         return true;
     }
-    if (!access_host(c, authority, version))
-        return true;
     if (r->registry != NULL)
         registry_route_find(c);
     else if (r->has_nul)
         http_answer_problem(&c->answer, 404, NULL, "the path contains a NUL");
     else
         dispatch_find(c);
+    cors_classify(r);
     if (!authenticate(r) && password_login_begin(r))
         return false;
     access_check(c);
@@ -307,17 +313,25 @@ static enum MHD_Result request_end_headers(struct request *r)
     return mhd_of(r)->queue_response(r->connection, (unsigned)r->call.answer.status, r->response);
 }
 
+// Returns whether the request has its response already, so that no handler runs.
+static bool is_decided(const struct request *r)
+{
+    return r->call.answer.problem || r->cors == CORS_PREFLIGHT;
+}
+
 void request_add_body(struct request *r, const char *body, size_t n)
 {
     struct http_call *c = &r->call;
 
-    if (c->answer.problem || call_is_read(c))
+    if (is_decided(r) || call_is_read(c))
         return;
     bool open = !http_scope_is_guarded(c->route->scope);
     atomic_size_t *budget = body_budget(r);
     size_t max = open ? OPEN_BODY_BYTES_MAX : HTTP_BODY_BYTES_MAX;
     if (r->caller.kind == CALLER_NOBODY)
         max = STRANGER_BODY_BYTES_MAX;
+    if (r->caller.kind == CALLER_END_USER)
+        max = COMMAND_BYTES_MAX;
     if (n > max - r->body.n)
         http_answer_problem(&c->answer, 413, NULL, "the body is larger than %zu bytes", max);
     else if (budget != NULL &&
@@ -391,7 +405,7 @@ static bool request_suspend(struct request *r)
 
 bool request_dispatch(struct request *r, bool may_inline)
 {
-    if (!r->call.answer.problem && !(may_inline && request_answer_quickly(r)) && request_suspend(r))
+    if (!is_decided(r) && !(may_inline && request_answer_quickly(r)) && request_suspend(r))
         return true;
     reply_build(r);
     return false;
@@ -437,6 +451,8 @@ void request_free(struct request *r)
     if (r->response != NULL)
         mhd_of(r)->destroy_response(r->response);
     body_drop(r);
+    end_user_leave(&r->call);
+    arena_deinit(&r->claims);
     buf_deinit(&r->sent_path);
     buf_deinit(&r->rewritten);
     buf_deinit(&r->target);
@@ -496,6 +512,7 @@ struct http_server *http_new(const struct http_config *c)
     pthread_mutex_init(&s->streams_lock, NULL);
     cond_init(&s->tick);
     cond_init(&s->answered);
+    hashmap_init(&s->end_users, random_entropy_u64());
     list_init(&s->waits);
     list_init(&s->logins);
     list_init(&s->forwards);
@@ -555,6 +572,7 @@ void http_free(struct http_server *s)
     heap_free(s->named.paths);
     heap_free(s->named.jobs);
     heap_free(s->sessions);
+    hashmap_deinit(&s->end_users);
     http_stats_deinit(s);
     pthread_cond_destroy(&s->tick);
     pthread_cond_destroy(&s->answered);

@@ -206,6 +206,11 @@ static const struct setting key_column_settings[] = {
     {0},
 };
 
+static const struct setting search_column_settings[] = {
+    {SETTING("name", TEXT, struct plan_search_column, name), .flags = SETTING_DERIVED},
+    {0},
+};
+
 // The settings that a job cannot write for a table are those of a materialized view.
 #define OF_VIEW (SETTING_DERIVED | SETTING_UNSTORED)
 
@@ -241,6 +246,12 @@ static const struct setting table_settings[] = {
     {SETTING_ARRAY("key", LIST, struct plan_table, key, n_key), .flags = OF_VIEW,
      .rows = key_column_settings, .element_size = sizeof(struct plan_key_column)},
     {SETTING("full_scan", FLAG, struct plan_table, full_scan), .flags = OF_VIEW},
+    {SETTING_ARRAY("search", LIST, struct plan_table, search, n_search), .flags = SETTING_BY_LUA,
+     .rows = search_column_settings, .element_size = sizeof(struct plan_search_column),
+     .type = "string|string[]",
+     .about = "The text columns of a full-text index, which queries read with `search()`.",
+     .example = SEEN "  { search = { \"customer\" } }\n"
+                     "orders:into(seen)"},
     SETTING_LINE(struct plan_table),
     {0},
 };
@@ -277,6 +288,9 @@ static const struct setting view_settings[] = {
                      "view \"newest\" [[ select id from seen where at = (select max(at) from "
                      "seen) ]]\n"
                      "  { materialized = true, key = \"id\", full_scan = true }"},
+    {SPELLING("search"), .type = "string|string[]",
+     .about = "The text columns of a materialized view's full-text index, as for a table.",
+     .example = BUYERS "  { materialized = true, key = \"customer\", search = { \"customer\" } }"},
     SETTING_LINE(struct plan_view),
     {0},
 };
@@ -313,7 +327,8 @@ static const struct setting query_settings[] = {
     {SETTING("name", TEXT, struct plan_query, name), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "The name for `leat query` and in the route `/q/JOB/NAME`."},
     {SETTING("sql", TEXT, struct plan_query, sql), .flags = SETTING_REQUIRED,
-     .about = "The `select` statement, in which `:name` is a parameter."},
+     .about = "The `select` statement, in which `:name` is a parameter. `search('TABLE', TEXT)` "
+              "gives the rows that have all words of the text, with a `rank` and an `excerpt`."},
     {SETTING_ARRAY("params", LIST, struct plan_query, params, n_params), .flags = SETTING_BY_LUA,
      .rows = query_param_settings, .element_size = sizeof(struct plan_param),
      .type = "table<string, string>",
@@ -360,6 +375,15 @@ static const struct setting query_settings[] = {
     {SETTING("timeout", DURATION, struct plan_query, timeout_ms), .flags = SETTING_POSITIVE,
      .about = "How long the statement may run.",
      .example = "query \"slow\" { timeout = \"30s\", sql = \"select count(*) as n from totals\" }"},
+    {SETTING("allow", TEXT, struct plan_query, access.allow), .type = "\"users\"",
+     .about = "`\"users\"` opens the query to every end user who has logged in with a JWT.",
+     .example = "query \"sum\" { allow = \"users\", sql = \"select sum(amount) from totals\" }"},
+    {SETTING("claims", VALUE, struct plan_query, access.claims), .type = "table<string, string>",
+     .about = "With `allow`: the parameters that come from an end user's token, each with the name "
+              "of its claim. Other callers pass them as usual.",
+     .example = "query \"mine\" { allow = \"users\", claims = { me = \"sub\" },\n"
+                "  params = { me = \"text = ann\" },\n"
+                "  sql = \"select * from totals where customer = :me\" }"},
     SETTING_LINE(struct plan_query),
     {0},
 };

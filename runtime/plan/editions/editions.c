@@ -5,6 +5,7 @@
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/moved_nulls.h"
@@ -710,7 +711,10 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, needs_job_language_2(p), LEVEL_OF(JOB_LANGUAGE));
     require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
+    require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
+    for (int i = 0; i < p->n_tables; i++)
+        require_level(&level, p->tables[i].n_search > 0, LEVEL_OF(SEARCH_INDEX));
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_entity *entity = plan_node_entity(n);
 
