@@ -57,7 +57,8 @@ class Bench(Table):
     def fill(self):
         rows = "".join(json.dumps({"id": u, "name": "Ann", "posts": 3}) + "\n" for u in self.users)
         position = json.loads(self.leat("produce", "users", "--json", input=rows))["position"]
-        self.leat("query", "blog", "me", f"me={self.users[0]}", "--min-position", position)
+        self.leat("query", "blog", "me", "--param", f"me={self.users[0]}", "--wait", "60000",
+                  "--min-position", position)
 
     def first_uses(self, server, who):
         """Sends each request once, and checks its result."""
