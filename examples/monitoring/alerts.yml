@@ -73,6 +73,13 @@ groups:
         annotations:
           summary: "The disk is full, or will be within a day ({{ $labels.subject }})"
           runbook: leat docs disk-full
+      - alert: LeatKeysUnreachable
+        expr: leat_problem_start_timestamp_seconds{code="keys-unreachable"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The identity provider's keys cannot be fetched ({{ $labels.subject }})"
+          runbook: leat docs keys-unreachable
       - alert: LeatRecordsAtRisk
         expr: leat_problem_start_timestamp_seconds{code="records-at-risk"}
         for: 1m
@@ -248,13 +255,6 @@ groups:
         annotations:
           summary: "A TLS certificate cannot be used ({{ $labels.subject }})"
           runbook: leat docs certificate-rejected
-      - alert: LeatKeysUnreachable
-        expr: leat_problem_start_timestamp_seconds{code="keys-unreachable"}
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "The identity provider's keys cannot be fetched ({{ $labels.subject }})"
-          runbook: leat docs keys-unreachable
       - alert: LeatKeyReadable
         expr: leat_problem_start_timestamp_seconds{code="key-readable"}
         for: 1m
