@@ -20,6 +20,7 @@
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/db/db_query.h"
 #include "runtime/log/segment.h"
 #include "runtime/record/json_put.h"
@@ -48,6 +49,7 @@ static const struct {
     {DATADIR_JOBS "/*/needs-file", EXCLUDED},
     {DATADIR_JOBS "/*/" JOB_UNRESTORED, EXCLUDED},
     {DATADIR_JOBS "/*/" BACKED_UP_FILE "*", EXCLUDED},
+    {DATADIR_JOBS "/*/" DB_CURRENT_LINK, EXCLUDED}, // a restore creates it from `versions`
     {"*.db", BACKUP_SNAPSHOT_DATABASE},
     {DATADIR_TOPICS "/*[0-9].index", BACKUP_SNAPSHOT_INDEX},
     {DATADIR_TOPICS "/*-point", BACKUP_SNAPSHOT_SMALL},

@@ -17,7 +17,9 @@
 #include "runtime/broker/metadata/metadata_peek.h"
 #include "runtime/broker/metadata/rows_checksum.h"
 #include "runtime/broker/storage/partition_ends.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/db/db_inspect.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/log/segment.h"
@@ -182,12 +184,28 @@ static void check_job_database(struct walker *s, const char *path, bool is_spool
         report_file(s, is_lost(rc) ? verdict.subject : VERIFY_DATADIR_UNCHECKED, path, e.text);
 }
 
+static void check_link(struct walker *s, const char *path)
+{
+    struct verify_finding f = {.kind = FINDING_DERIVED,
+                               .pos = -1,
+                               .offset = -1,
+                               .end_offset = -1,
+                               .what = "it is not a link to the version that serves queries"};
+    const char *job = path + strlen(arena_printf(&s->arena, PATH_JOBS "/", s->check->dir));
+
+    if (job_link_is_wrong(s->check->dir,
+                          arena_printf(&s->arena, "%.*s", (int)(strrchr(job, '/') - job), job)))
+        report(s, &(struct verify_datadir_finding){VERIFY_DATADIR_PARTITION, path, NULL, -1, &f});
+}
+
 static void check_job_db(struct walker *s, const char *path, const char *name)
 {
     size_t digits = strspn(name, "0123456789");
 
     if ((digits > 0 && strcmp(name + digits, ".db") == 0) || strcmp(name, SPOOL_FILE) == 0)
         check_job_database(s, path, digits == 0);
+    else if (strcmp(name, DB_CURRENT_LINK) == 0)
+        check_link(s, path);
     else if (digits > 0 && strncmp(name + digits, "of", 2) == 0) // a shard's directory
         each_in(s, path, check_job_db);
 }

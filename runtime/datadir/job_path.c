@@ -4,10 +4,13 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "runtime/base/buf.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/suggest.h"
 #include "runtime/datadir/layout.h"
@@ -95,6 +98,75 @@ static void put_roles(struct buf *text, const struct job_roles *r)
         buf_printf(text, "purged %lld\n", (long long)r->purged);
 }
 
+// Returns what current.db must point to, or "" if it must not exist.
+static const char *link_target(const struct job_roles *roles, struct arena *a)
+{
+    if (roles->retired != 0 || feature_level() < LEVEL_OF(CURRENT_LINK))
+        return "";
+    return arena_printf(a, "%d.db", roles->of[JOB_ANSWERS]);
+}
+
+// Returns what current.db points to: "" if it does not exist, and NULL if it is no link.
+static const char *link_read(const char *path, struct arena *a)
+{
+    enum { TARGET_MAX = 32 };
+    char *target = arena_zalloc(a, TARGET_MAX + 1);
+
+    return readlink(path, target, TARGET_MAX) >= 0 || errno == ENOENT ? target : NULL;
+}
+
+// Replaces current.db atomically, or else removes it, since a stale link would serve frozen rows.
+// Returns errno, or 0.
+static int link_update(const char *data_dir, const char *job, const struct job_roles *roles)
+{
+    struct arena a = {0};
+    const char *path = arena_printf(&a, PATH_JOB "/" DB_CURRENT_LINK, data_dir, job);
+    const char *beside = arena_printf(&a, "%s.tmp", path);
+    const char *was = link_read(path, &a), *target = link_target(roles, &a);
+    int error = 0;
+
+    if (was == NULL) { // a copy that `cp -L` has made, and that a tool may have opened
+        (void)unlink(arena_printf(&a, "%s-wal", path));
+        (void)unlink(arena_printf(&a, "%s-shm", path));
+    }
+    if (was == NULL || strcmp(was, target) != 0) {
+        (void)unlink(beside);
+        if (target[0] != 0 && (symlink(target, beside) != 0 || rename(beside, path) != 0))
+            error = errno;
+        if (target[0] == 0 || error != 0)
+            (void)unlink(path);
+    }
+    arena_deinit(&a);
+    return error;
+}
+
+bool job_link_is_wrong(const char *data_dir, const char *job)
+{
+    struct arena a = {0};
+    struct job_roles roles;
+
+    job_roles_read(data_dir, job, &roles);
+    const char *is = link_read(arena_printf(&a, PATH_JOB "/" DB_CURRENT_LINK, data_dir, job), &a);
+    bool is_wrong = roles.of[JOB_ANSWERS] != 0 &&
+                    (is == NULL || (is[0] != 0 && strcmp(is, link_target(&roles, &a)) != 0));
+    arena_deinit(&a);
+    return is_wrong;
+}
+
+// A directory without roles is a standby's, or gets them when its job starts.
+void job_links_repair(const char *data_dir)
+{
+    struct arena a = {0};
+    struct job_roles roles;
+
+    for (const char **job = job_instances(data_dir, &a); *job != NULL; job++) {
+        job_roles_read(data_dir, *job, &roles);
+        if (roles.of[JOB_ANSWERS] != 0)
+            (void)link_update(data_dir, *job, &roles);
+    }
+    arena_deinit(&a);
+}
+
 int job_roles_write(const char *data_dir, const char *job, const struct job_roles *roles,
                     struct err *e)
 {
@@ -108,6 +180,12 @@ int job_roles_write(const char *data_dir, const char *job, const struct job_role
     ok = ok && db_capture_rename_versions(beside, path, buf_bytes(&text));
     int rc = ok ? 0 : err_errno(e, errno, "%s", path);
     failpoint_value("roles_renamed", bytes_str(runs));
+    int error = ok && roles->of[JOB_ANSWERS] != 0 ? link_update(data_dir, job, roles) : 0;
+    if (error != 0)
+        warn_job(CODE("operation-failed"), job,
+                 "other programs must open %d.db, since the symbolic link " DB_CURRENT_LINK
+                 " cannot be created: %s",
+                 roles->of[JOB_ANSWERS], strerror(error));
     *strrchr(path, '/') = 0;
     if (rc == 0)
         rc = db_sync_path(path, e);

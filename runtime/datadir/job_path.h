@@ -4,6 +4,7 @@
 //
 //   data/jobs/JOB/3of6/        for a job with shards, the following files of each shard
 //   data/jobs/JOB/1.db, 2.db   a file of its own for each version
+//   data/jobs/JOB/current.db   a symbolic link to the one that answers, only for other programs
 //   data/jobs/JOB/versions     their roles, one in each line:
 //
 //     answers 2              queries go to version 2
@@ -66,9 +67,13 @@ struct job_roles {
 
 // Reads which version has each role. A role that cannot be read is 0.
 void job_roles_read(const char *data_dir, const char *job, struct job_roles *out);
-// Replaces the file `versions` atomically and durably.
+// Replaces the file `versions` atomically and durably, and then moves the link current.db.
 int job_roles_write(const char *data_dir, const char *job, const struct job_roles *roles,
                     struct err *e) LEAT_CHECKED;
+// Tests whether current.db exists, but is not the link that `versions` calls for.
+bool job_link_is_wrong(const char *data_dir, const char *job);
+// Corrects the link of every job, as after a crash, a copy of the directory or an earlier release.
+void job_links_repair(const char *data_dir);
 // Whether the version answers, runs or is built.
 bool job_roles_name(const struct job_roles *roles, int version);
 // Gives the two roles to these versions. Those that lose theirs are kept from `now` on.

@@ -29,7 +29,8 @@ bool db_capture_is_file_name(const char *name)
 {
     size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789");
 
-    return n > 0 && n + sizeof ".db" <= CHANGE_NAME_SIZE && strcmp(name + n, ".db") == 0;
+    return n > 0 && n + sizeof ".db" <= CHANGE_NAME_SIZE && strcmp(name + n, ".db") == 0 &&
+           strcmp(name, DB_CURRENT_LINK) != 0;
 }
 
 static const char *name_of(const char *path)

@@ -13,7 +13,11 @@
 #include "runtime/base/buf.h"
 #include "runtime/db/page_checksums.h"
 
+// The symbolic link to the database that serves a job's queries (datadir/job_path.h).
+#define DB_CURRENT_LINK "current.db"
+
 // Tests whether a file of this name is captured: lower-case letters and digits, and then ".db".
+// DB_CURRENT_LINK is not.
 bool db_capture_is_file_name(const char *name);
 
 // --- for code that changes a job's directory; nothing is captured unless it is replicated ---

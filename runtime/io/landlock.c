@@ -55,7 +55,8 @@ static int add_rule(int ruleset, uint64_t handled, struct landlock_path p, struc
     bool is_directory = fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
     struct landlock_path_beneath_attr rule = {
         .parent_fd = fd,
-        .allowed_access = (ACCESS_READ | (p.writable ? ACCESS_WRITE : 0)) &
+        .allowed_access = (ACCESS_READ | (p.writable ? ACCESS_WRITE : 0) |
+                           (p.has_links ? LANDLOCK_ACCESS_FS_MAKE_SYM : 0)) &
                           (is_directory ? handled : handled & ACCESS_OF_FILES)};
     int rc = syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0
                  ? 0
@@ -64,7 +65,7 @@ static int add_rule(int ruleset, uint64_t handled, struct landlock_path p, struc
     // A rule belongs to an inode, and procfs creates a new one if the old is no longer referenced.
     if (!path_is_within(real, "/proc"))
         close(fd);
-    domain.paths[domain.n++] = (struct landlock_path){real, p.writable};
+    domain.paths[domain.n++] = (struct landlock_path){real, p.writable, p.has_links};
     return rc;
 }
 

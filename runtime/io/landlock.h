@@ -14,6 +14,7 @@
 struct landlock_path {
     const char *path;
     bool writable;
+    bool has_links; // whether symbolic links may be created there
 };
 
 // Confines the calling thread and the threads that it starts later, so call it while there are no

@@ -120,6 +120,7 @@ void hosted_job_unload(struct hosted_job *j)
 {
     active_diagnostics_remove(j);
     active_diagnostics_remove(&j->db);
+    active_diagnostics_remove(&j->readers);
     if (j->plan != NULL && --*j->plan_users == 0) {
         plan_free(j->plan);
         heap_free(j->plan_users);

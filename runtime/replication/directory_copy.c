@@ -11,6 +11,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/replication/base_file.h"
 
 #define STANDBY_SUFFIX ".standby"
@@ -43,7 +44,7 @@ struct directory_copy {
 
 // --- names ---
 
-enum entry_kind { ENTRY_DATABASE, ENTRY_STANDBY, ENTRY_WAL, ENTRY_VERSIONS };
+enum entry_kind { ENTRY_DATABASE, ENTRY_STANDBY, ENTRY_WAL, ENTRY_VERSIONS, ENTRY_LINK };
 
 struct entry {
     enum entry_kind kind;
@@ -67,6 +68,8 @@ static int add_entry(void *arg, const char *name)
 
     if (strcmp(name, "versions") == 0)
         ARRAY_PUSH(l->entries, l->n, l->cap, ((struct entry){ENTRY_VERSIONS, "versions", ""}));
+    if (strcmp(name, DB_CURRENT_LINK) == 0)
+        ARRAY_PUSH(l->entries, l->n, l->cap, ((struct entry){ENTRY_LINK, DB_CURRENT_LINK, ""}));
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         struct entry entry = kinds[i];
         size_t stem = n - strlen(entry.suffix);
@@ -155,7 +158,7 @@ int directory_copy_set_aside(struct fs *fs, const char *directory, struct err *e
         char *to = heap_printf("%s/%s%s" DISCARDED_SUFFIX, directory, entry->name,
                                entry->kind == ENTRY_WAL ? entry->suffix : "");
 
-        if (strcmp(entry->suffix, "-shm") != 0 &&
+        if (strcmp(entry->suffix, "-shm") != 0 && entry->kind != ENTRY_LINK &&
             fs->look(fs, to, &(struct fs_stat){0}, NULL) == LEAT_ENOTFOUND) {
             rc = fs->rename(fs, path_of(&c, entry->name, entry->suffix), to, e);
             renamed = true;
@@ -262,7 +265,7 @@ static int adopt_entry(struct directory_copy *c, const struct entry *entry, stru
     if (entry->kind == ENTRY_WAL && fail_switch("takeover_keeps_wal"))
         return 0;
     // A database beside its standby file was created by a tool that was given the real name.
-    if (entry->kind == ENTRY_WAL || entry->kind == ENTRY_VERSIONS ||
+    if (entry->kind == ENTRY_WAL || entry->kind == ENTRY_VERSIONS || entry->kind == ENTRY_LINK ||
         find_file(c, entry->name) != NULL)
         return unlink_name(c, entry->name, entry->suffix, e);
     if (entry->kind == ENTRY_DATABASE)
@@ -277,8 +280,8 @@ static int adopt_entry(struct directory_copy *c, const struct entry *entry, stru
 int directory_copy_open(struct fs *fs, const char *directory, struct directory_copy **out,
                         struct err *e)
 {
-    static const enum entry_kind order[] = {ENTRY_VERSIONS, ENTRY_STANDBY, ENTRY_DATABASE,
-                                            ENTRY_WAL};
+    static const enum entry_kind order[] = {ENTRY_VERSIONS, ENTRY_LINK, ENTRY_STANDBY,
+                                            ENTRY_DATABASE, ENTRY_WAL};
     struct directory_copy *c = heap_zalloc(sizeof *c);
     struct listing l;
     int rc = list_entries(fs, directory, &l, e);

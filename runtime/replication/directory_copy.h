@@ -2,8 +2,8 @@
 //
 // Page-level redo into the database files of a directory, with incremental checksums. While a copy
 // is open its files are named NAME.standby, so that no SQLite tool opens them. It touches only
-// database files, their WALs and `versions`. Every error is one of the local disk, and after one
-// the copy can only be closed.
+// database files, their WALs, `versions` and the link current.db. Every error is one of the local
+// disk, and after one the copy can only be closed.
 #ifndef LEAT_REPLICATION_DIRECTORY_COPY_H
 #define LEAT_REPLICATION_DIRECTORY_COPY_H
 
@@ -34,8 +34,8 @@ int directory_copy_delete_discarded(struct fs *fs, const char *directory,
 int directory_copy_compare(struct fs *fs, const char *directory,
                            const struct directory_checksums *expected, struct err *e) LEAT_CHECKED;
 
-// Deletes the WALs and `versions`, and gives the database files their standby names. The directory
-// need not exist before the first change. `directory` is borrowed.
+// Deletes the WALs, `versions` and the link, and gives the databases their standby names. The
+// directory need not exist before the first change. `directory` is borrowed.
 int directory_copy_open(struct fs *fs, const char *directory, struct directory_copy **out,
                         struct err *e) LEAT_CHECKED;
 // Closes the files without syncing them. NULL is allowed.

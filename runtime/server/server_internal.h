@@ -51,6 +51,7 @@ struct server {
     bool ready;                   // this server has written the ready file
     size_t last_retried;          // index of the last job that the server tried to restart
     int64_t prune_ms;             // when to look next for old job versions to delete
+    int pruned_level;             // the feature level at the last such look
     uint64_t loops_checked;       // a hash of the plans that job_loops_warn has seen last
     void **parts;                 // the state of each component in config.api->parts
     size_t n_parts;

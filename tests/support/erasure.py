@@ -230,7 +230,7 @@ def search(directory: str | Path, *markers: str) -> list[Hit]:
     # Listing again finds a file that was renamed during the search.
     for _ in range(2):
         files = {Path(folder, name) for folder, _, names in os.walk(root) for name in names}
-        for file in filter(Path.is_file, files - seen):
+        for file in (file for file in files - seen if file.is_file() and not file.is_symlink()):
             path = str(file.relative_to(root))
             with contextlib.suppress(FileNotFoundError):
                 hits += [Hit(kind, name, path) for kind, name in search_file(root, path, forms)]

@@ -28,7 +28,7 @@ static void allow(struct allowed *a, const char *path, bool writable)
 {
     if (path != NULL && path[0] != 0)
         ARRAY_PUSH(a->paths, a->n, a->cap,
-                   ((struct landlock_path){arena_strdup(a->arena, path), writable}));
+                   ((struct landlock_path){arena_strdup(a->arena, path), writable, false}));
 }
 
 // Allows reading a file's directory, since a file that is replaced is another file to Landlock. A
@@ -117,7 +117,8 @@ static void allow_settings(struct allowed *a, const struct serve_settings *s)
     const struct server_config *c = &s->config;
     const struct kafka_access *cluster = &s->cluster.access;
 
-    allow(a, c->data_dir, true);
+    ARRAY_PUSH(a->paths, a->n, a->cap,
+               ((struct landlock_path){c->data_dir, .writable = true, .has_links = true}));
     allow(a, getenv("SQLITE_TMPDIR"), true);
     if (c->ready_file != NULL)
         allow(a, path_directory(a->arena, c->ready_file), true);

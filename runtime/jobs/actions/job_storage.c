@@ -9,6 +9,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/record/json_put.h"
 
@@ -23,7 +24,8 @@ const char **job_storage_files(const char *database, struct arena *a)
     for (const struct dirent *x; d != NULL && (x = readdir(d)) != NULL;) {
         const char *path = arena_printf(a, "%s/%s", directory, x->d_name);
 
-        buf_append(&paths, (const void *)&path, sizeof path);
+        if (strcmp(x->d_name, DB_CURRENT_LINK) != 0)
+            buf_append(&paths, (const void *)&path, sizeof path);
     }
     if (d != NULL)
         (void)closedir(d);

@@ -117,6 +117,7 @@
 //                  and the digest of the code to run (datadir/job_path.h). The file's atomic rename
 //                  is the commit point of a switch. Before it the old version still runs. Once one
 //                  shard has renamed its file, the other shards must follow.
+//   current.db     A symbolic link for other programs, which follows `versions` (job_roles_write).
 //   N.db           The plan and the code of version N, and _leat_upgrades for changes in place. A
 //                  shadow commits its comparison (_leat_unmatched), its unpublished outputs
 //                  (_leat_owed) and its firings (_leat_pending) with its offsets, and resumes

@@ -152,6 +152,7 @@
 //                                  runtime/broker/storage/redactions.h, which has the rules
 //   when is a file rewritten?      purge_database.c: rewrite_database; connect/spool_purge.c
 //   which files are deleted?       server/leftover_files.c: classify_file
+//   can a program still read one?  db/db_deletion.h
 //   which copies are waited for?   server/purge_copies.c: find_pending; replication/purge_mark.h
 //   what is in a list?             erasure_export.c: erasure_export_run; erasure_list.h;
 //                                  api/job_erasures_route.c; cli/erasure_commands.c

@@ -12,6 +12,7 @@
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/connect/postgres/source.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/db/db_rewrite.h"
 #include "runtime/jobs/erasure/erasure.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -129,14 +130,10 @@ static int try_empty_wal(struct job *job, void *arg, struct err *e)
 static int empty_wal(struct rewrite *r, struct err *e)
 {
     struct purge *p = r->purge;
-    const char *why = arena_printf(
-        &r->arena,
-        "a reader, such as an export, a backup or sqlite3, holds the write-ahead log of %s: "
-        "let it finish, or end it",
-        p->job->db);
+    struct err why = {0};
     int rc = purge_confirm(p, e);
 
-    for (int64_t pause_ms = PAUSE_MS_MIN, pause_at = 0; rc == 0; rc = purge_wait(p, why, e)) {
+    for (int64_t pause_ms = PAUSE_MS_MIN, pause_at = 0; rc == 0; rc = purge_wait(p, why.text, e)) {
         int64_t now = clock_mono_ms(clock_system());
 
         r->pause_ms = now >= pause_at ? (int)pause_ms : 0;
@@ -147,6 +144,9 @@ static int empty_wal(struct rewrite *r, struct err *e)
         rc = hosted_job_ask(p->job, try_empty_wal, r, e);
         if (rc != LEAT_EBUSY)
             break;
+        struct db_holder reader = db_holder_of_snapshot(p->job->db);
+        err_set(&why, rc, "a reader, %s, holds the write-ahead log of %s: let it finish, or end it",
+                reader.exists ? reader.text : "such as an export, a backup or sqlite3", p->job->db);
     }
     return rc;
 }

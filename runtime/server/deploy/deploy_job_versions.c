@@ -31,6 +31,7 @@
 #include "projections/deploy/missing_state.h"
 #include "runtime/base/array.h"
 #include "runtime/base/diagnostic.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/failpoint.h"
@@ -404,9 +405,11 @@ void deploy_prune(struct server *s)
     int64_t now = clock_mono_ms(clock_system());
     struct err e = {0};
 
-    if (now < s->prune_ms)
+    if (now < s->prune_ms && s->pruned_level == feature_level())
         return;
     s->prune_ms = now + PRUNE_MS;
+    s->pruned_level = feature_level();
+    job_links_repair(s->config.data_dir);
     for (size_t i = 0; i < s->n_jobs; i++) {
         struct hosted_job *j = s->jobs[i];
 

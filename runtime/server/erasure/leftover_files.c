@@ -3,18 +3,22 @@
 
 #include <fnmatch.h>
 #include <pthread.h>
+#include <sys/stat.h>
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/io/file.h"
 #include "runtime/io/fs.h"
 
 // Patterns for FNM_EXTMATCH.
 #define DIGITS "+([0-9])"
-#define DATABASE "@(" DIGITS ".db|deployed.db|" SPOOL_FILE ")?(.tmp)?(-wal|-shm|.standby)"
+#define DATABASE                                                                                   \
+    "@(" DIGITS ".db|deployed.db|" DB_CURRENT_LINK "|" SPOOL_FILE ")?(.tmp)?(-wal|-shm|.standby)"
 #define MIGRATION "@(old|seed).tmp*"
 #define WITHOUT_ROWS                                                                               \
     "@(versions|base|checksums|owner|submitted|needs-file|seen|erasing|" JOB_ERASURES              \
@@ -41,7 +45,23 @@ static enum verdict classify_file(const struct leftovers *l, enum place place, c
         return place == OWN_DIRECTORY && !l->is_unused ? STAYS : LEFTOVER;
     if (matches(MIGRATION, name))
         return l->is_building ? STAYS : LEFTOVER;
-    return matches("*.discarded", name) ? LEFTOVER : matches(WITHOUT_ROWS, name) ? STAYS : UNKNOWN;
+    if (matches("@(*.discarded|" DB_DELETION_PENDING "?(-wal|-shm))", name))
+        return LEFTOVER;
+    return matches(WITHOUT_ROWS, name) ? STAYS : UNKNOWN;
+}
+
+// Deletes the databases at or below `path`, which another program may have open.
+static int delete_databases(const char *path, struct arena *a, struct err *e)
+{
+    struct stat st;
+    int rc = 0;
+
+    if (matches("@(" DIGITS ".db|" DB_DELETION_PENDING ")", strrchr(path, '/') + 1))
+        return db_deletion_finish(path, e);
+    if (lstat(path, &st) == 0 && S_ISDIR(st.st_mode))
+        for (const char **name = io_file_names(path, a); *name != NULL && rc == 0; name++)
+            rc = delete_databases(arena_printf(a, "%s/%s", path, *name), a, e);
+    return rc;
 }
 
 static int add_name(void *names, const char *name)
@@ -56,14 +76,19 @@ static int sweep(const struct leftovers *l, const char *dir, enum place place, s
 {
     struct buf names = BUF_EMPTY;
     int rc = fs_posix()->list(fs_posix(), dir, add_name, &names, e);
+    bool deletes = l->deletes && !fail_switch("purge_keeps_files");
 
+    // A database goes first, since it can be emptied only together with its WAL.
+    for (size_t at = 0; rc == 0 && at < names.n; at += strlen((char *)names.p + at) + 1)
+        if (deletes && classify_file(l, place, (char *)names.p + at, a) == LEFTOVER)
+            rc = delete_databases(arena_printf(a, "%s/%s", dir, (char *)names.p + at), a, e);
     for (size_t at = 0; rc == 0 && at < names.n; at += strlen((char *)names.p + at) + 1) {
         const char *name = (char *)names.p + at, *path = arena_printf(a, "%s/%s", dir, name);
         enum verdict verdict = classify_file(l, place, name, a);
 
         if (verdict != STAYS)
             l->found(l->arg, path + strlen(l->data_dir) + 1, verdict == UNKNOWN);
-        if (verdict == LEFTOVER && l->deletes && !fail_switch("purge_keeps_files"))
+        if (verdict == LEFTOVER && deletes)
             rc = tmpdir_remove_tree(path, e);
     }
     buf_deinit(&names);

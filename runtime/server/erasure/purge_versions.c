@@ -5,6 +5,9 @@
 #include "runtime/server/erasure/purge_stages.h"
 
 #include "runtime/base/failpoint.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/jobs/deploy/job_versions.h"
 #include "runtime/jobs/deploy/retained_input_ranges.h"
 #include "runtime/server/server_internal.h"
@@ -76,8 +79,29 @@ static const char *describe_kept(struct versions *v, int version)
                      : arena_printf(&v->arena, "%s, and its unpublished outputs are lost.", lost);
 }
 
+// Names a program that has the version's database open. The stage `copies` waits until it cannot
+// read the file any longer, but what it has in its memory is outside.
+static void note_holder(struct versions *v, int version)
+{
+    const char *data_dir = v->purge->host->data_dir;
+    const char *path = arena_printf(&v->arena, PATH_JOB_FILE, data_dir,
+                                    hosted_job_instance(v->purge->job), version, "db");
+    struct db_holder holder = db_holder_of_file(path);
+    const char *advice = arena_printf(
+        &v->arena,
+        "It is open in %s, whose queries fail once the purge has emptied it. Restart that program "
+        "with " DB_CURRENT_LINK ", which also clears its memory.",
+        holder.text);
+
+    if (holder.exists)
+        purge_note(v->purge,
+                   &(struct purge_note){PURGE_OUTSIDE, "open-file", path + strlen(data_dir) + 1,
+                                        .count = -1, .advice = advice});
+}
+
 static void note_version(struct versions *v, int version, const char *advice)
 {
+    note_holder(v, version);
     purge_note(v->purge, &(struct purge_note){PURGE_REMOVED, "version",
                                               arena_printf(&v->arena, "%d", version), .count = -1,
                                               .advice = advice});

@@ -8,6 +8,10 @@
 #include "runtime/jobs/deploy/watch.h"
 #include "runtime/base/array.h"
 #include "runtime/jobs/actions/job_storage.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
 
@@ -174,6 +178,33 @@ static void find_held_wal(struct job_sample *j, const struct job_sample *was, st
                  j->wal.file, (long long)(j->wal.bytes >> 20));
 }
 
+// Warns of a program that has kept an old version's database open for two samples.
+static void find_open_version(struct job_sample *j, const struct job_sample *was,
+                              const char *data_dir, struct arena *a)
+{
+    const char *instance = plan_instance(j->held->plan);
+    struct diagnostics found = {0};
+    struct job_roles roles;
+
+    job_roles_read(data_dir, instance, &roles);
+    for (int i = 0; i < roles.n_kept && j->open_version == 0; i++) {
+        int version = roles.kept[i].version;
+        const char *path = arena_printf(a, PATH_JOB_FILE, data_dir, instance, version, "db");
+        struct db_holder holder = db_holder_of_file(path);
+
+        if (!holder.exists || holder.is_leat || job_roles_name(&roles, version))
+            continue;
+        j->open_version = version;
+        if (was != NULL && was->open_version == version)
+            warn_in(CODE("old-version-open"), &found,
+                    "%s still has %s open, whose rows no longer change: make it "
+                    "reopen " DB_CURRENT_LINK,
+                    holder.text, path);
+    }
+    active_diagnostics_set(&j->held->readers, j->held->plan->job, &found);
+    diagnostics_deinit(&found);
+}
+
 static void list_jobs(struct slow_stats *out, struct server *s)
 {
     struct hosted_job **jobs;
@@ -219,6 +250,8 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
             read_missing_input(j, was, &out->arena);
         if (j->held != NULL)
             find_held_wal(j, was, &out->arena);
+        if (j->held != NULL)
+            find_open_version(j, was, server_settings(s)->data_dir, &out->arena);
         hosted_job_release(j->held);
         j->held = NULL;
     }

@@ -26,6 +26,7 @@ struct job_sample {
     int n_nodes;
     struct partial_results partial;
     struct held_wal wal;
+    int open_version; // a kept version whose database another program has open, or 0
     bool has_parked;
     const char *parked_cost; // the end of the problem `parked` if _leat_writes is large, or NULL
 };

@@ -510,7 +510,7 @@ class Directories(FailoverCase):
         for target in (restored, plain):
             leat("restore", vault, "--data", target.data)
             self.assertEqual(sorted(p.name for p in self.directory(target).iterdir()),
-                             ["1.db", "versions"])
+                             ["1.db", "current.db", "versions"])
         self.expect(plain.start())
         plain.terminate()
         self.send(3)

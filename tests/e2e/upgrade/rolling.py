@@ -148,6 +148,8 @@ class OneRelease(Hosting):
         self.broker().produce("events", {"i": 1})
         self.until("the job has the row", lambda: total(self.owner()) == 1)
         self.assertEqual(stored(), 2)
+        link = Path(self.owner().data, "jobs", "j", "current.db")
+        self.assertFalse(link.is_symlink())  # the previous release would replicate it
         if "LEAT_BEFORE" in os.environ:
             standby = next(p for p in self.processes if p is not self.owner())
             install(standby, os.environ["LEAT_BEFORE"])
@@ -156,6 +158,7 @@ class OneRelease(Hosting):
             install(standby, binary())
             standby.start()
         self.succeeds(self.processes[0], "nodes", "raise")
+        self.until("the owner has the link", link.is_symlink)
         for process in self.processes:
             process.terminate()
         self.start()

@@ -40,7 +40,7 @@ def role_of_topic(directory: Path, service) -> str:
 def kinds_in(data: Path, service) -> dict[str, list[Path]]:
     """Returns the relative paths of each kind. A directory's kind ends with a slash."""
     kinds = defaultdict(list, {"./": [Path()]})
-    for path in sorted(data.rglob("*")):
+    for path in sorted(p for p in data.rglob("*") if p.name != "current.db"):
         parts = list(path.relative_to(data).parts)
         if parts[0] == "topics" and parts[1:]:
             parts[1] = role_of_topic(data / "topics" / parts[1], service)
@@ -67,7 +67,8 @@ def flip_bit(path: Path, rng: random.Random):
 
 def damage(path: Path, old: Path, how: str, rng: random.Random) -> str:
     """Damages a path, of which `old` is an earlier copy. Returns what exactly it has done."""
-    files = [p for p in sorted(path.rglob("*")) or [path] if p.is_file() and p.stat().st_size]
+    files = [p for p in sorted(path.rglob("*")) or [path]
+             if p.is_file() and not p.is_symlink() and p.stat().st_size]
     if how == "missing":
         remove(path)
     elif how == "stale":

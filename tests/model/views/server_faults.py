@@ -91,7 +91,7 @@ class Workload:
         """Compares the views with their plain SQL in the files that a killed server has left."""
         with tempfile.TemporaryDirectory(prefix="leat-views-") as folder:
             shutil.copytree(Path(server.data, "jobs", "views"), folder, dirs_exist_ok=True)
-            for file in Path(folder).glob("*.db"):
+            for file in Path(folder).glob("[0-9]*.db"):
                 with closing(sqlite3.connect(file)) as db:
                     names = {name for (name,) in db.execute("select name from sqlite_schema")}
                     if self.case.checked()[0].name + "_plain" in names:

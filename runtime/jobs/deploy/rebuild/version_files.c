@@ -2,6 +2,7 @@
 #include "runtime/jobs/deploy/rebuild/version_files.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -14,10 +15,31 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db.h"
 #include "runtime/db/db_capture.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/io/file.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/base/formats.h"
 #include "scripts/script.h"
+
+// Deletes the pending databases (db_deletion.h). One that a program still reads stays for the next
+// call, or for a purge, which waits for it.
+static int finish_deletions(const char *data_dir, const char *job, struct err *e)
+{
+    struct arena a = {0};
+    const char *dir = arena_printf(&a, PATH_JOB, data_dir, job);
+    int rc = 0;
+
+    for (const char **name = io_file_names(dir, &a); *name != NULL && rc == 0; name++) {
+        struct err why = {0};
+
+        if (fnmatch(DB_DELETION_PENDING, *name, FNM_EXTMATCH) == 0 &&
+            db_deletion_finish(arena_printf(&a, "%s/%s", dir, *name), &why) != 0 &&
+            why.code != LEAT_EAGAIN)
+            rc = err_set(e, why.code, "%s", why.text);
+    }
+    arena_deinit(&a);
+    return rc;
+}
 
 // Deletes a job version's files. The database goes first, since a leftover WAL is harmless.
 static int delete_version(const char *data_dir, const char *job, int version, struct err *e)
@@ -31,13 +53,15 @@ static int delete_version(const char *data_dir, const char *job, int version, st
         char *path = heap_printf(PATH_JOB_FILE, data_dir, job, version, endings[i]);
 
         db_capture_forget(path);
+        if (i == 0)
+            db_deletion_begin(path);
         if (unlink(path) != 0 && errno != ENOENT)
             rc = err_errno(e, errno, "%s", path);
         heap_free(path);
     }
     db_lock_release(&lock);
     heap_free(guard);
-    return rc;
+    return rc != 0 ? rc : finish_deletions(data_dir, job, e);
 }
 
 static int drop_draft(const char *data_dir, const char *job, struct job_roles *roles, struct err *e)
@@ -192,7 +216,7 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
         if ((rc = job_roles_write(data_dir, plan_instance(p), &roles, e)) != 0)
             return rc;
     }
-    return 0;
+    return finish_deletions(data_dir, plan_instance(p), e);
 }
 
 int version_files_purge(const char *data_dir, const struct plan *p, struct err *e)
