@@ -16,6 +16,7 @@
 
 #include "runtime/base/arena.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/path_resolve.h"
 #include "runtime/db/db_internal.h"
 
 // In WAL mode a connection locks these bytes of the database from its first read until it closes,
@@ -146,13 +147,17 @@ static int reset_database(sqlite3 *h)
                : sqlite3_wal_checkpoint_v2(h, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 }
 
-static int empty_if_open(const char *path, struct err *e)
+static int empty_if_open(const char *path, struct arena *a, struct err *e)
 {
     sqlite3 *h = NULL;
     int fd = open_unlocked(path, &h), rc = 0;
     struct db_holder holder = holder_of_bytes(fd, CONNECTION_LOCK_AT, CONNECTION_LOCKS);
-    int code = fd < 0 || is_only_descriptor(fd) ? SQLITE_OK : reset_database(h);
+    int code = SQLITE_OK;
 
+    if (fd >= 0 && !is_only_descriptor(fd)) {
+        rc = db_sync_path(path_directory(a, path), e); // the rename must outlast a power failure
+        code = rc == 0 ? reset_database(h) : code;
+    }
     if (code != SQLITE_OK && holder.exists) {
         struct db_holder reader = db_holder_of_snapshot(path);
 
@@ -176,7 +181,7 @@ int db_deletion_finish(const char *path, struct err *e)
     // A file with another hard link is also somebody's copy.
     if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
         !fail_switch("deletion_only_unlinks"))
-        rc = empty_if_open(path, e);
+        rc = empty_if_open(path, &a, e);
     for (size_t i = 0; i < ARRAY_LEN(file_suffixes) && rc == 0; i++) {
         const char *file = arena_printf(&a, "%s%s", path, file_suffixes[i]);
 
