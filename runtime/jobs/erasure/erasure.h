@@ -153,6 +153,7 @@
 //   when is a file rewritten?      purge_database.c: rewrite_database; connect/spool_purge.c
 //   which words leave an index?    projections/search/search_index.c: search_index_rewrite
 //   which files are deleted?       server/leftover_files.c: classify_file
+//   can a program still read one?  db/db_deletion.h
 //   which copies are waited for?   server/purge_copies.c: find_pending; replication/purge_mark.h
 //   what is in a list?             erasure_export.c: erasure_export_run; erasure_list.h;
 //                                  api/job_erasures_route.c; cli/erasure_commands.c
