@@ -177,7 +177,7 @@ static bool resolve_shard(struct http_call *c, const struct http_path *p)
     if (c->n_shards > 1 && !end_user_bind_query(c, p->query)) // a claim may be the shard's key
         return false;
     c->confirmed = begins_replicated_paging(c, p);
-    return http_call_take_confirmed(c, p->query) &&
+    return call_take_spreadsheet(c, p->query) && http_call_take_confirmed(c, p->query) &&
            shard_route_query(c, p->job, p->query, p->query->merge != NULL);
 }
 
@@ -316,7 +316,7 @@ bool dispatch_inline(struct request *r)
         q.deadline_ms = INLINE_MS;
         r->stats = p.stats;
         run_timed(c, &p, &q);
-        answered = c->answer.status != MHD_HTTP_REQUEST_TIMEOUT;
+        answered = !r->needs_worker;
     }
     http_job_release(p.job);
     return answered;
