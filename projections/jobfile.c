@@ -27,6 +27,7 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/deferred_indexes.h"
 #include "projections/tables/expire.h"
+#include "projections/tables/file_layout.h"
 #include "projections/tables/history.h"
 #include "projections/sql/sql_types.h"
 #include "projections/tables/hook.h"
@@ -110,7 +111,7 @@ static int furnish(struct jobfile *jf, struct err *e)
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         if (jf->ddl.tables[i].view == NULL)
-            rc = db_exec(jf->db, jf->ddl.tables[i].create, e);
+            rc = db_exec(jf->db, file_layout_statement(&jf->ddl, &jf->ddl.tables[i], &jf->arena), e);
     if (rc == 0)
         rc = history_create(jf, e);
     if (rc == 0)
@@ -124,7 +125,7 @@ static int furnish(struct jobfile *jf, struct err *e)
 
 static int create(struct jobfile *jf, struct err *e)
 {
-    int rc = system_tables_create(jf->db, e);
+    int rc = system_tables_create(jf->db, plan_follows(jf->plan, RULE_TYPED_COLUMNS), e);
 
     return rc == 0 ? furnish(jf, e) : rc;
 }

@@ -32,7 +32,7 @@ int main(int argc, char **argv)
     if (rc == 0) // small pages keep the image small, since each table takes at least one
         rc = db_exec(db, "PRAGMA page_size=1024", &e);
     if (rc == 0)
-        rc = system_tables_create(db, &e);
+        rc = system_tables_create(db, false, &e);
     if (rc == 0)
         rc = db_image(db, &image, &e);
     if (rc == 0)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "runtime/base/buf.h"
+#include "runtime/db/db_query.h"
 
 static const struct system_column meta[] = {
     {"name", "TEXT", "PRIMARY KEY",
@@ -104,9 +105,10 @@ static const struct system_column batches[] = {
 };
 
 // The SQL of the view _leat_outbox; runtime/engine/output/batch_packer.c describes `places`.
-// LIKE_COLUMN gives an expression the declared type of column `c`, by a UNION with an empty SELECT.
-// One UNION for the whole view would make SQLite extract every value even to count the rows.
-#define LIKE_COLUMN(c, x) "(SELECT " x " UNION ALL SELECT " #c " FROM _leat_batches WHERE 0)"
+// LIKE_COLUMN gives an expression the declared type of column `c`, by a second row that is never read.
+// One compound SELECT for the whole view would make SQLite extract every value even to count the
+// rows. DuckDB rewrites a UNION into SQL that SQLite refuses, and then lists no table at all.
+#define LIKE_COLUMN(c, x) "(VALUES (" x "), ((SELECT " #c " FROM _leat_batches WHERE 0)))"
 #define PLACE(i) "json_extract(r.value, '$[" #i "]')"
 #define FIELD(at, n) "substr(b.batch, " PLACE(at) ", " PLACE(n) ")"
 // clang-format off
@@ -723,9 +725,10 @@ const struct system_table *system_table_at(size_t i)
     return i < ARRAY_LEN(tables) ? &tables[i] : NULL;
 }
 
-static void append_create(const struct system_table *t, struct buf *sql)
+static void append_create(const struct system_table *t, bool avoids_any, struct buf *sql)
 {
     bool key_is_rowid = t->key == NULL && strcmp(t->columns[0].type, "INTEGER") == 0;
+    bool is_strict = true;
 
     if (t->view != NULL) {
         buf_printf(sql, "CREATE VIEW IF NOT EXISTS %s AS %s;", t->name, t->view);
@@ -736,31 +739,35 @@ static void append_create(const struct system_table *t, struct buf *sql)
     for (size_t i = 0; i < t->n_columns; i++) {
         const struct system_column *c = &t->columns[i];
         const char *quote = strcmp(c->name, "table") == 0 ? "\"" : ""; // `table` is an SQL keyword
-        buf_printf(sql, "%s%s%s%s %s%s%s", i > 0 ? ", " : "", quote, c->name, quote, c->type,
-                   c->constraint[0] ? " " : "", c->constraint);
+        bool has_type = !avoids_any || strcmp(c->type, "ANY") != 0;
+
+        buf_printf(sql, "%s%s%s%s %s%s%s", i > 0 ? ", " : "", quote, c->name, quote,
+                   has_type ? c->type : "", c->constraint[0] ? " " : "", c->constraint);
+        is_strict &= has_type;
     }
     if (t->key != NULL)
         buf_printf(sql, ", PRIMARY KEY (%s)", t->key);
-    buf_printf(sql, ") STRICT%s;%s", key_is_rowid ? "" : ", WITHOUT ROWID",
+    buf_printf(sql, ")%s%s%s;%s", is_strict ? " STRICT" : "", is_strict && !key_is_rowid ? "," : "",
+               key_is_rowid ? "" : " WITHOUT ROWID",
                t->indexes != NULL ? t->indexes : "");
 }
 
-static int create(struct db *db, bool new_file, struct err *e)
+static int create(struct db *db, bool new_file, bool avoids_any, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         if (tables[i].created == CREATED_IF_MISSING ||
             (new_file && tables[i].created == CREATED_WITH_DB))
-            append_create(&tables[i], &sql);
+            append_create(&tables[i], avoids_any, &sql);
     int rc = db_exec(db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc;
 }
 
-int system_tables_create(struct db *db, struct err *e)
+int system_tables_create(struct db *db, bool avoids_any, struct err *e)
 {
-    return create(db, true, e);
+    return create(db, true, avoids_any, e);
 }
 
 int system_table_create(struct db *db, const char *name, struct err *e)
@@ -769,7 +776,7 @@ int system_table_create(struct db *db, const char *name, struct err *e)
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++)
         if (strcmp(tables[i].name, name) == 0)
-            append_create(&tables[i], &sql);
+            append_create(&tables[i], false, &sql);
     int rc = db_exec(db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc;
@@ -777,5 +784,12 @@ int system_table_create(struct db *db, const char *name, struct err *e)
 
 int system_tables_complete(struct db *db, struct err *e)
 {
-    return create(db, false, e);
+    int rc = db_query_exists(db,
+                             "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND"
+                             " name = '_leat_outbox' AND instr(sql, ?1) = 0",
+                             DB_ARGS(db_str(outbox_view)), e);
+
+    if (rc == 1)
+        rc = db_exec(db, "DROP VIEW _leat_outbox", e);
+    return rc == 0 ? create(db, false, false, e) : rc;
 }

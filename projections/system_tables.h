@@ -50,8 +50,10 @@ struct system_table {
 
 // Returns table `i`, counted from 0, or NULL after the last one.
 const struct system_table *system_table_at(size_t i);
-int system_tables_create(struct db *db, struct err *e) LEAT_CHECKED;
-// Creates the system tables that an existing database lacks.
+// Creates the system tables of a new database. With `avoids_any`, a column that takes any value has
+// no type (tables/file_layout.h).
+int system_tables_create(struct db *db, bool avoids_any, struct err *e) LEAT_CHECKED;
+// Creates the system tables that an existing database lacks, and replaces an outdated view.
 int system_tables_complete(struct db *db, struct err *e) LEAT_CHECKED;
 // Creates a table that is CREATED_ON_DEMAND, unless it exists.
 int system_table_create(struct db *db, const char *name, struct err *e) LEAT_CHECKED;

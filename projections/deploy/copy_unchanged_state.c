@@ -9,6 +9,7 @@
 #include "projections/deploy/version_pair_databases.h"
 #include "projections/deploy/view_upgrade.h"
 #include "projections/state/state_rows.h"
+#include "projections/tables/file_layout.h"
 #include "projections/views/view_changes.h"
 #include "projections/views/view_handover.h"
 #include "runtime/db/db_query.h"
@@ -131,6 +132,22 @@ static bool copy_table(struct pair *p, const char *table)
                  " WHERE \"table\" = %Q",
                  table);
     return true;
+}
+
+// Takes the affinities from a table if they would convert values of the old version.
+static void keep_old_values(struct pair *p, const struct lineage *l, const char *table)
+{
+    const struct jobtable *t = ddl_readable(&l->ddl, table);
+    const char *create;
+
+    if (t == NULL || pair_columns(p, table, false) == NULL)
+        return;
+    int rc = file_layout_for_rows(p->db, "old", &l->ddl, t, l->arena, &create, &p->err);
+    if (rc == 1)
+        rc = file_layout_recreate(p->db, table, create, l->arena, &p->err);
+    p->err.code = rc;
+    // Recreating a table enables foreign keys.
+    (void)sqlite3_db_config(db_handle(p->db), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
 }
 
 static void copy_offsets(struct pair *p, const char *topic, bool with_time)
@@ -259,6 +276,7 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
             continue;
         if (h->has_blocks)
             pair_run(&p, "DELETE FROM main.\"%w\"", h->table);
+        keep_old_values(&p, l, h->table);
         if (copy_table(&p, h->table))
             (void)hashmap_put(&unchanged, bytes_str(h->table), &p);
     }

@@ -241,13 +241,18 @@ static void append_select(struct table_diff *d, const struct table_result *c, bo
     for (int i = 0; i < c->table->n_pk; i++) {
         const char *name = db_quoted(c->table->pk_names[i], &d->arena);
 
-        buf_printf(sql, " AND b.%s = a.%s", name, name);
+        // The versions may differ in the column's affinity. It must neither rule out the index, nor
+        // make the values equal.
+        if (c->table->columns[c->table->pk[i]].type == LOGICAL_ANY)
+            buf_printf(sql, " AND b.%s = +a.%s AND +b.%s = +a.%s", name, name, name, name);
+        else
+            buf_printf(sql, " AND b.%s = a.%s", name, name);
     }
     buf_printf(sql, " WHERE %s AND (b.%s ISNULL", alive, key);
     for (int i = 0; values && i < c->n_columns; i++) {
         const char *x = db_quoted(c->columns[i]->name, &d->arena);
 
-        buf_printf(sql, " OR a.%s IS NOT b.%s", x, x);
+        buf_printf(sql, " OR +a.%s IS NOT +b.%s", x, x);
         if (c->columns[i]->type == LOGICAL_REAL || c->columns[i]->type == LOGICAL_ANY)
             buf_printf(sql,
                        " AND NOT (typeof(a.%s) = 'real' AND typeof(b.%s) = 'real' AND"

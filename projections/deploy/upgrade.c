@@ -21,6 +21,7 @@
 
 #include "projections/sql/inferred_types.h"
 #include "projections/state/state_rows.h"
+#include "projections/tables/file_layout.h"
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
 #include "projections/deploy/change_refusal.h"
@@ -124,22 +125,18 @@ static int put_difference(struct jobfile *jf, const struct difference *d, struct
 
 // --- tables ---
 
-static int add_column(struct jobfile *jf, const char *table, struct bytes line, struct err *e)
+// Recreates a table that has gained columns in the middle, or lost any.
+static int recreate_table(struct jobfile *jf, const struct jobtable *t,
+                          const struct sketch_table *was, struct sketch_table is, struct err *e)
 {
-    struct buf sql = BUF_EMPTY;
-    int rc;
+    int rc = file_layout_for_rows(jf->db, "main", &jf->ddl, t, &jf->arena, &is.create, e);
 
-    buf_append_str(&sql, "ALTER TABLE ");
-    sql_append_name(&sql, table);
-    buf_append_str(&sql, " ADD COLUMN ");
-    buf_append_bytes(&sql, line);
-    rc = db_exec(jf->db, buf_cstr(&sql), e);
-    buf_deinit(&sql);
-    return rc;
+    is.name = t->name;
+    return rc < 0 ? rc : new_results_recreate_table(jf->db, was, &is, &jf->arena, e);
 }
 
 // Gives a table the columns of `is`, in their order, which the preupdate hook relies on.
-static int change_columns(struct jobfile *jf, const struct sketch_table *was,
+static int change_columns(struct jobfile *jf, const struct jobtable *t, const struct sketch_table *was,
                           const struct sketch_table *is, struct err *e)
 {
     const char *added = "";
@@ -153,10 +150,10 @@ static int change_columns(struct jobfile *jf, const struct sketch_table *was,
             continue;
         added = arena_printf(&jf->arena, "%s%s%.*s", appends ? "" : added,
                              !appends && added[0] ? " or " : "", BYTES_FMT(c->definition->text));
-        rc = appends ? add_column(jf, is->name, c->definition->text, e) : 0;
+        rc = appends ? file_layout_add_column(jf->db, t, added, &jf->arena, e) : 0;
     }
     if (!appends)
-        rc = new_results_recreate_table(jf->db, was, is, &jf->arena, e);
+        rc = recreate_table(jf, t, was, *is, e);
     if (rc < 0 && added[0] && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
         rc = err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
                             "%s: in table %s, existing rows fail the check of the new column "
@@ -177,12 +174,7 @@ static int forget_columns(struct jobfile *jf, const struct jobtable *t,
     if (rc != 0 || t->history == NULL ||
         json_get_text(&was->config, "history", NULL, &jf->arena) == NULL)
         return rc;
-    struct sketch_table history = *is;
-
-    history.name = t->history->name;
-    history.create = t->history->create;
-    return err_wrap(e, new_results_recreate_table(jf->db, was, &history, &jf->arena, e), "table %s",
-                    history.name);
+    return err_wrap(e, recreate_table(jf, t->history, was, *is, e), "table %s", t->history->name);
 }
 
 static int drop_table(struct jobfile *jf, const char *name, struct err *e)
@@ -247,9 +239,9 @@ static int make_tables(struct jobfile *jf, const struct sketch *was, const struc
         if (t->view != NULL)
             continue;
         if (old == NULL)
-            rc = db_exec(jf->db, t->create, e);
+            rc = db_exec(jf->db, file_layout_statement(&jf->ddl, t, &jf->arena), e);
         else
-            rc = change_columns(jf, old, now, e);
+            rc = change_columns(jf, t, old, now, e);
         if (rc == 0 && old != NULL && old->n_columns > now->n_columns)
             rc = forget_columns(jf, t, old, now, e);
     }
@@ -455,6 +447,8 @@ static int stage_history(struct upgrading *u, struct err *e)
 {
     int rc = history_upgrade(u->jf, &u->was, e);
 
+    if (rc == 0)
+        rc = file_layout_update(u->jf->db, &u->jf->ddl, &u->jf->arena, e);
     return rc == 0 ? debezium_backfill(u->jf, &u->differences, e) : rc;
 }
 

@@ -7,6 +7,7 @@
 #include "projections/sql/sql_types.h"
 #include "projections/deploy/view_diff.h"
 #include "projections/deploy/view_outputs.h"
+#include "projections/tables/file_layout.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_refresh.h"
 #include "projections/views/view_zones.h"
@@ -254,8 +255,9 @@ static int create_stage(struct jobfile *jf, const struct view_stage *s, struct e
     struct buf sql = BUF_EMPTY;
 
     view_stage_append_create(s, &sql);
-    int rc = db_exec(jf->db, buf_cstr(&sql), e);
-    buf_deinit(&sql);
+    struct jobtable inner = {.name = s->table, .create = arena_move_str(&jf->arena, &sql)};
+    const struct jobtable *t = s->is_last ? ddl_readable(&jf->ddl, s->table) : &inner;
+    int rc = db_exec(jf->db, file_layout_statement(&jf->ddl, t, &jf->arena), e);
     return rc == 0 ? put_part(jf, "stage", s->table, s->view, e) : rc;
 }
 

@@ -15,6 +15,7 @@
 // Views stored in the job database must work in any SQLite, so they use the inexact cast(total as
 // numeric), as do decimals mixed with floats. The collation _leat_decimal is used where the result
 // must remain a string, or where SQL allows no expression.
+#include <string.h>
 #include <strings.h>
 
 #include "projections/sql/sql_types_internal.h"
@@ -74,6 +75,40 @@ void sql_apply_inferred(struct typer *t, struct sql_item **x, int n)
             x[i]->kind = KIND_TEXT;
         }
     }
+}
+
+// Returns the storage class of all values of `x`, or "". A column without an affinity has none
+// either, because its index does not serve a comparison with a numeric one.
+static const char *storage_class(const struct sql_item *x)
+{
+    if (x->column != NULL && !x->computed && x->column->type == LOGICAL_ANY)
+        return x->column->affinity != NULL ? x->column->affinity : "";
+    if (x->kind == KIND_TEXT || x->kind == KIND_JSON || sql_holds(x, HELD_TEXT))
+        return "TEXT";
+    if (x->kind == KIND_INTEGER || x->kind == KIND_BOOL || x->kind == KIND_TIME ||
+        sql_holds(x, HELD_INTEGER) || sql_holds(x, HELD_BOOL) || sql_holds(x, HELD_TIME))
+        return "INTEGER";
+    return x->kind == KIND_REAL || x->kind == KIND_DECIMAL ? "NUMERIC" : "";
+}
+
+bool sql_remove_affinity(struct typer *t, struct sql_item *x, const struct sql_item *other,
+                         enum sql_coercion how)
+{
+    const char *own = x->column != NULL ? x->column->affinity : NULL, *its = storage_class(other);
+
+    if (own == NULL || other->kind == KIND_NULL || other->column == x->column ||
+        strcmp(own, its) == 0)
+        return false;
+    // A comparison takes all numbers as they are, and sql_coerce converts its constants.
+    bool are_numbers = strcmp(own, "TEXT") != 0 && strcmp(its, "TEXT") != 0 && its[0] != '\0';
+    if (how != COERCE_MIX &&
+        (are_numbers || other->kind == KIND_PARAM ||
+         (other->constant && other->kind != KIND_ANY && other->kind != KIND_JSON)))
+        return false;
+    t->features |= SQL_MEETS_AFFINITY;
+    if (x->from < x->to)
+        typer_wrap(t, x, "(+", ")");
+    return true;
 }
 
 enum held_type sql_inferred_either(const struct sql_item *a, const struct sql_item *b)
@@ -191,6 +226,10 @@ void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct
     bool can_collate = !t->stored;
     const struct sql_item *decimal = NULL, *date = &r->parts[0][i];
 
+    for (int k = 0; k < r->n_parts; k++)
+        for (int other = 0; other < r->n_parts; other++)
+            if (sql_remove_affinity(t, &r->parts[k][i], &r->parts[other][i], COERCE_MIX))
+                break;
     // In a column of text, the collation would merge different values such as '007' and '7'.
     for (int k = 0; k < r->n_parts; k++)
         can_collate &= r->parts[k][i].kind != KIND_TEXT ||

@@ -20,6 +20,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { TAG_BYTES = 0, TAG_BOOL = 1, TAG_DECIMAL = 2 };
@@ -104,6 +105,7 @@ static bool key_name_is_taken(const struct state *st, int part)
 static int make_own(struct state *st, const struct state_spec *spec, struct err *e)
 {
     struct arena *a = &st->jf->arena;
+    bool is_strict = !edition_has(st->jf->ddl.edition, RULE_TYPED_COLUMNS); // see file_layout.h
     struct buf sql = BUF_EMPTY;
     int rc;
 
@@ -120,13 +122,13 @@ static int make_own(struct state *st, const struct state_spec *spec, struct err 
             st->key_names[i] = arena_printf(a, "key_%s_%d", spec->key_names[i], k);
         buf_append_str(&sql, ", ");
         sql_append_name(&sql, st->key_names[i]);
-        buf_append_str(&sql, " ANY");
+        buf_append_str(&sql, is_strict ? " ANY" : "");
     }
     buf_append_str(&sql, ", state BLOB, PRIMARY KEY (");
     buf_append_str(&sql, spec->by_key ? "" : "win, ");
     append_parts(st, 0, st->n_key, &sql);
     buf_append_str(&sql, spec->by_key ? ", win" : "");
-    buf_append_str(&sql, ")) STRICT, WITHOUT ROWID");
+    buf_append_str(&sql, is_strict ? ")) STRICT, WITHOUT ROWID" : ")) WITHOUT ROWID");
     rc = is_read_only(st) ? 0 : db_exec(st->jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc < 0 || spec->n_prefix == 0 || spec->by_key ? rc : index_prefix(st, e);

@@ -46,6 +46,8 @@ struct column {
     const struct definition_expr *fallback_expr; // the DEFAULT, parsed, or NULL
     // For a stored result of a select, the whole type of its expression; otherwise NULL.
     const struct sql_item *inferred;
+    // The type that a file may declare in place of ANY (file_layout.h), or NULL.
+    const char *affinity;
     enum logical type;
     enum held_type holds;
     int precision, scale; // a decimal's digits in all, and after the point; 6 for time(6)

@@ -334,6 +334,7 @@ static int build_table(struct db *db, struct draft *d, struct jobtable *out, str
         bare = true;
     }
     out->bare = bare;
+    out->is_declared = !d->plan->generated;
     out->name = d->plan->name;
     out->columns = d->columns;
     out->n_columns = d->n_columns;

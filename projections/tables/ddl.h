@@ -26,12 +26,13 @@ enum by_time { BY_TIME_NOTHING, BY_TIME_CHANGED, BY_TIME_GONE };
 
 struct jobtable {
     const char *name;
-    const char *create; // the statement that makes it
+    const char *create; // the statement that defines it; for a file's, see file_layout.h
     // A declared table as the job defines it, without the checks of its types; any other, `create`.
     struct sql_definition definition;
     struct column *columns;
     int n_columns;
     bool bare;                   // the table is WITHOUT ROWID
+    bool is_declared;            // the job declares it, so SQL may compute the values that it gets
     const char **names, **types; // the columns that can be written, for tables_ops.columns
     int n_names;
     int *pk; // columns of the primary key, in its order

@@ -8,6 +8,7 @@
 #include "projections/jobfile_internal.h"
 #include "projections/system_tables.h"
 #include "projections/tables/ddl_internal.h"
+#include "projections/tables/file_layout.h"
 #include "runtime/plan/plan_errors.h"
 
 static int check_names(const struct plan *p, const struct jobtable *t, int line,
@@ -97,11 +98,13 @@ static int build_scratch(struct db *file, const struct plan *p, struct arena *a,
     if (rc < 0)
         return rc;
     if (needs_system_tables(p))
-        rc = system_tables_create(db, e);
+        rc = system_tables_create(db, false, e);
     if (rc == 0)
         rc = ddl_build_from(db, file, p, a, out, e);
     if (rc == 0)
         rc = check_columns(p, out, e);
+    if (rc == 0)
+        file_layout_choose(db, file, p, out, a);
     if (rc < 0 || scratch == NULL)
         db_close(db);
     else

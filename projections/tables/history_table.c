@@ -14,6 +14,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/tables/file_layout.h"
 #include "projections/tables/history.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
@@ -184,13 +185,18 @@ int history_build(struct db *scratch, const struct plan *p, struct arena *a, str
 
 // --- in files ---
 
+static int create_history(struct jobfile *jf, const struct jobtable *t, struct err *e)
+{
+    return db_exec(jf->db, file_layout_statement(&jf->ddl, t->history, &jf->arena), e);
+}
+
 int history_create(struct jobfile *jf, struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         if (jf->ddl.tables[i].history != NULL)
-            rc = db_exec(jf->db, jf->ddl.tables[i].history->create, e);
+            rc = create_history(jf, &jf->ddl.tables[i], e);
     return rc;
 }
 
@@ -229,7 +235,7 @@ static int begin(struct jobfile *jf, const struct jobtable *t, struct err *e)
     int rc = last_watermark(jf, &since, e);
 
     if (rc == 0)
-        rc = db_exec(jf->db, t->history->create, e);
+        rc = create_history(jf, t, e);
     buf_append_str(&sql, "INSERT OR ABORT INTO ");
     sql_append_name(&sql, t->history->name);
     buf_append_str(&sql, " SELECT ");
@@ -270,14 +276,11 @@ static int add_columns(struct jobfile *jf, const struct jobtable *t, const struc
         if (sketch_find_column(was, c->name) != NULL)
             continue;
         buf_clear(&sql);
-        buf_append_str(&sql, "ALTER TABLE ");
-        sql_append_name(&sql, t->history->name);
-        buf_append_str(&sql, " ADD COLUMN ");
         sql_append_name(&sql, c->name);
         buf_printf(&sql, " %s", logical_storage(c->type));
         if (c->fallback != NULL)
             buf_printf(&sql, " DEFAULT %s", c->fallback);
-        rc = db_exec(jf->db, buf_cstr(&sql), e);
+        rc = file_layout_add_column(jf->db, t->history, buf_cstr(&sql), &jf->arena, e);
     }
     buf_deinit(&sql);
     return rc;
@@ -333,7 +336,7 @@ int history_upgrade(struct jobfile *jf, const struct sketch *was, struct err *e)
         const struct jobtable *t = &jf->ddl.tables[i];
 
         if (t->history != NULL && sketch_find_table(was, t->name) == NULL)
-            rc = db_exec(jf->db, t->history->create, e);
+            rc = create_history(jf, t, e);
     }
     return err_wrap(e, rc, "history");
 }

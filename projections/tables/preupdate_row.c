@@ -120,8 +120,8 @@ static const char *text_of(sqlite3_stmt *s, int i)
 }
 
 static const char columns_sql[] =
-    "SELECT name, CASE upper(type) WHEN 'ANY' THEN 0 WHEN 'REAL' THEN 2 WHEN 'TEXT' THEN 3"
-    " WHEN 'BLOB' THEN 4 ELSE 1 END, hidden = 2, dflt_value NOTNULL,"
+    "SELECT name, CASE upper(type) WHEN 'ANY' THEN 0 WHEN '' THEN 0 WHEN 'REAL' THEN 2"
+    " WHEN 'TEXT' THEN 3 WHEN 'BLOB' THEN 4 ELSE 1 END, hidden = 2, dflt_value NOTNULL,"
     " pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk')"
     " FROM pragma_table_xinfo(?1, 'main')";
 

@@ -20,20 +20,6 @@ static int cell_named(const struct view_source *s, const char *name)
     return -1;
 }
 
-static bool is_used(const struct view_stages *stages, const char *table, const char *column)
-{
-    for (int i = 0; i < stages->n_stages; i++) {
-        for (int k = 0; k < stages->stages[i].n_inputs; k++) {
-            const struct view_input *input = &stages->stages[i].inputs[k];
-
-            for (int c = 0; strcasecmp(input->table, table) == 0 && c < input->n_columns; c++)
-                if (strcasecmp(input->columns[c], column) == 0)
-                    return true;
-        }
-    }
-    return false;
-}
-
 // Adds the column in the current row of the statement in view_source_describe.
 static void add_column(struct view_source *s, struct db *db, struct db_stmt *row, struct arena *a)
 {
@@ -74,7 +60,7 @@ static int add_columns(struct view_source *s, struct db *db, const struct view_s
             s->columns[s->n_cells++] =
                 (struct view_column){.name = VIEW_SIGN, .storage = "INTEGER"};
         }
-        if (in_key || is_used(stages, s->table, name))
+        if (in_key || view_stages_use(stages, s->table, name))
             add_column(s, db, row, a);
         s->n_pk += in_key;
     }

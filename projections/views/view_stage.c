@@ -35,6 +35,21 @@ void view_stage_use(struct view_stage *s, struct arena *a, const char *table, co
     input->columns[input->n_columns++] = arena_strdup(a, column);
 }
 
+bool view_stages_use(const struct view_stages *stages, const char *table, const char *column)
+{
+    for (const struct view_stage *s = stages->stages; s < stages->stages + stages->n_stages; s++)
+        for (int k = 0; k < s->n_inputs; k++) {
+            const struct view_input *input = &s->inputs[k];
+            bool uses = column == NULL;
+
+            for (int c = 0; c < input->n_columns && !uses; c++)
+                uses = strcasecmp(input->columns[c], column) == 0;
+            if (uses && strcasecmp(input->table, table) == 0)
+                return true;
+        }
+    return false;
+}
+
 void view_stage_add_index(struct view_stage *s, struct arena *a, const char *table,
                           const char *terms, const char *where)
 {

@@ -123,6 +123,8 @@ struct view_stages {
 
 // Records that the stage reads the table and, unless it is NULL, the column.
 void view_stage_use(struct view_stage *s, struct arena *a, const char *table, const char *column);
+// Tests whether any stage reads the table and, unless it is NULL, the column.
+bool view_stages_use(const struct view_stages *stages, const char *table, const char *column);
 // Adds an index unless the stage has it. `terms` is the SQL between the parentheses, and `where` a
 // condition or NULL. Both must be unable to fail, or the index would reject writes to the table.
 void view_stage_add_index(struct view_stage *s, struct arena *a, const char *table,

@@ -600,6 +600,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
                                  "the server numbers it, and decides how to deploy each edit",
                                  false, line_unknown},
+    // The rule changes what other programs see, and none of a job's results.
+    [RULE_TYPED_COLUMNS] = {"typed-columns", 5, "a column that takes any value has the type ANY",
+                            "in a new table it has the type of its values, or none", false,
+                            line_unknown},
     [RULE_EXACT_STORED_VIEWS] = {"exact-stored-views", 5,
                                  "other programs read a view with SQLite's own lower, upper, like, "
                                  "floats in JSON and arithmetic",

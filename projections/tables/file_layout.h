@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The declared types of columns in a job database, for tools that choose their own types by them
+// (RULE_TYPED_COLUMNS).
+//
+// A table's definition (jobtable.create) is STRICT, with ANY for each column that takes any value.
+// SQLAlchemy reads ANY as a number and DuckDB as a string, and both fail on other values. So from
+// edition 5 on, a table with such a column is created differently:
+//
+//   in the definition            in the file
+//   ANY, holding one known type  that type: the column's `affinity`
+//   any other ANY                no type, which SQLite treats as it does ANY in a STRICT table
+//   STRICT                       omitted; a declared table checks its typed columns with CHECK
+//
+// Plans, fingerprints and the comparison of versions see only the definition, so one job runs on
+// both layouts, and a table keeps the one that it was created with.
+//
+// An affinity converts the values that a column stores or is compared with. None is ever converted:
+//
+//   - A column gets none if an operator, a materialized view or the job's SQL may compare it with a
+//     value of another type. In other SQL, the type checker removes it from such a comparison.
+//   - A table gets none if it is filled with older rows that have other types.
+//   - A table is recreated if an edit of the job takes the affinity from one of its columns.
+//
+// A job that returns to an earlier edition gets STRICT tables again. Releases that would misread a
+// column without a type know no edition 5, so they never open one.
+#ifndef LEAT_PROJECTIONS_TABLES_FILE_LAYOUT_H
+#define LEAT_PROJECTIONS_TABLES_FILE_LAYOUT_H
+
+#include "projections/tables/ddl.h"
+
+// Sets the affinities of all columns: from the plan, or as the job database `file` has them, unless
+// that is NULL. `scratch` has the tables of `d`.
+void file_layout_choose(struct db *scratch, struct db *file, const struct plan *p, struct ddl *d,
+                        struct arena *a);
+
+// Returns the statement that creates a table of `d` in a file.
+const char *file_layout_statement(const struct ddl *d, const struct jobtable *t, struct arena *a);
+// Works like file_layout_statement, for a table that will get the rows of its namesake in `schema`.
+// Returns 1 if they make the statement differ, or else 0.
+int file_layout_for_rows(struct db *db, const char *schema, const struct ddl *d,
+                         const struct jobtable *t, struct arena *a, const char **out,
+                         struct err *e) LEAT_CHECKED;
+// Adds a column, given as in the table's definition, to the table in its present layout.
+int file_layout_add_column(struct db *db, const struct jobtable *t, const char *column,
+                           struct arena *a, struct err *e) LEAT_CHECKED;
+// Recreates a table with that statement, and keeps its rows.
+int file_layout_recreate(struct db *db, const char *table, const char *create, struct arena *a,
+                         struct err *e) LEAT_CHECKED;
+// Recreates the tables whose layout `d` does not allow.
+int file_layout_update(struct db *db, const struct ddl *d, struct arena *a,
+                       struct err *e) LEAT_CHECKED;
+
+#endif
