@@ -91,8 +91,9 @@ static const char *storage_class(const struct sql_item *x)
     return x->kind == KIND_REAL || x->kind == KIND_DECIMAL ? "NUMERIC" : "";
 }
 
-bool sql_remove_affinity(struct typer *t, struct sql_item *x, const struct sql_item *other,
-                         enum sql_coercion how)
+// Tests whether the affinity that `x` has in the file could convert a value of `other`.
+static bool may_convert(const struct sql_item *x, const struct sql_item *other,
+                        enum sql_coercion how)
 {
     const char *own = x->column != NULL ? x->column->affinity : NULL, *its = storage_class(other);
 
@@ -101,14 +102,22 @@ bool sql_remove_affinity(struct typer *t, struct sql_item *x, const struct sql_i
         return false;
     // A comparison takes all numbers as they are, and sql_coerce converts its constants.
     bool are_numbers = strcmp(own, "TEXT") != 0 && strcmp(its, "TEXT") != 0 && its[0] != '\0';
-    if (how != COERCE_MIX &&
-        (are_numbers || other->kind == KIND_PARAM ||
-         (other->constant && other->kind != KIND_ANY && other->kind != KIND_JSON)))
-        return false;
-    t->features |= SQL_MEETS_AFFINITY;
-    if (x->from < x->to)
-        typer_wrap(t, x, "(+", ")");
-    return true;
+    bool is_converted = other->constant && other->kind != KIND_ANY && other->kind != KIND_JSON;
+    return how == COERCE_MIX || !(are_numbers || is_converted);
+}
+
+void sql_remove_affinities(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
+{
+    for (int i = 0; i < n; i++) {
+        // A column of text would in turn convert a number that has lost its affinity.
+        bool is_text = how != COERCE_MIX && x[i]->kind == KIND_TEXT, must_lose = false;
+
+        for (int k = 0; k < (i == 0 || how == COERCE_MIX ? n : 1); k++)
+            must_lose |= may_convert(x[i], x[k], how) || (is_text && may_convert(x[k], x[i], how));
+        t->features |= must_lose ? SQL_MEETS_AFFINITY : 0;
+        if (must_lose && x[i]->from < x[i]->to)
+            typer_wrap(t, x[i], "(+", ")");
+    }
 }
 
 enum held_type sql_inferred_either(const struct sql_item *a, const struct sql_item *b)
@@ -225,11 +234,11 @@ void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct
     // A materialized view needs one spelling of each row, and a collation applies only to strings.
     bool can_collate = !t->stored;
     const struct sql_item *decimal = NULL, *date = &r->parts[0][i];
+    struct sql_item **all = arena_alloc(t->arena, (size_t)r->n_parts * sizeof(struct sql_item *));
 
     for (int k = 0; k < r->n_parts; k++)
-        for (int other = 0; other < r->n_parts; other++)
-            if (sql_remove_affinity(t, &r->parts[k][i], &r->parts[other][i], COERCE_MIX))
-                break;
+        all[k] = &r->parts[k][i];
+    sql_remove_affinities(t, all, r->n_parts, COERCE_MIX);
     // In a column of text, the collation would merge different values such as '007' and '7'.
     for (int k = 0; k < r->n_parts; k++)
         can_collate &= r->parts[k][i].kind != KIND_TEXT ||

@@ -137,9 +137,8 @@ static void in_select(struct typer *t, struct sql_item *x)
         column.to = column.from; // an empty token range: only the column's type is needed
         if (sql_holds_exact(t, &column))
             column = (struct sql_item){.kind = KIND_WIDE, .scale = WIDE_AS_NUMBER};
-        (void)sql_remove_affinity(t, &parts[i], &column, COERCE_EQUAL);
         for (int k = 0; k < r.n_parts && t->unparsed == NULL; k++)
-            (void)sql_remove_affinity(t, &r.parts[k][i], &parts[i], COERCE_EQUAL);
+            sql_remove_affinities(t, (struct sql_item *[]){&parts[i], &r.parts[k][i]}, 2, COERCE_EQUAL);
         sql_apply_inferred(t, both, 2);
         for (int k = 0; k < r.n_parts && t->unparsed == NULL; k++) {
             both[1] = &r.parts[k][i];

@@ -290,10 +290,10 @@ struct sql_item sql_common(struct typer *t, struct sql_item a, struct sql_item b
 
 bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql_item *b)
 {
-    struct sql_item left = sql_field_of(*a), right = sql_field_of(*b); // they have no tokens
+    struct sql_item left = *a, right = *b;
 
-    (void)sql_remove_affinity(t, &left, b, COERCE_EQUAL);
-    (void)sql_remove_affinity(t, &right, a, COERCE_EQUAL);
+    left.to = left.from, right.to = right.from; // USING has no place for a conversion
+    sql_remove_affinities(t, (struct sql_item *[]){&left, &right}, 2, COERCE_EQUAL);
     sql_inferred_warn_of_scales(t, a, "a join without on");
     sql_inferred_warn_of_scales(t, b, "a join without on");
     sql_warn_of_date_formats(t, (struct sql_item[]){*a, *b}, 2);
@@ -607,11 +607,7 @@ void sql_fix_affinity(struct typer *t, struct sql_item *x, const struct sql_item
 struct sql_item sql_coerce(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
 {
     if (how != COERCE_MIX) {
-        for (int i = 1; i < n; i++)
-            (void)sql_remove_affinity(t, x[i], x[0], how);
-        for (int i = 1; i < n; i++)
-            if (sql_remove_affinity(t, x[0], x[i], how))
-                break;
+        sql_remove_affinities(t, x, n, how);
         sql_apply_inferred(t, x, n);
         sql_compare_dates(t, x, n, how);
     }

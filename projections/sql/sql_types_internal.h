@@ -261,10 +261,10 @@ bool sql_holds(const struct sql_item *x, enum held_type type);
 void sql_apply_inferred_time(struct sql_item *x);
 // Gives each operand of a comparison that comes from an `any` column its inferred type.
 void sql_apply_inferred(struct typer *t, struct sql_item **x, int n);
-// Notes that the affinity which `x` has in the file (file_layout.h) could convert `other`, and
-// removes it unless `x` has no tokens. `how` is COERCE_MIX in a compound SELECT. Returns true if so.
-bool sql_remove_affinity(struct typer *t, struct sql_item *x, const struct sql_item *other,
-                         enum sql_coercion how);
+// Keeps the affinities that columns have in the file (file_layout.h) from converting a value, where
+// x[0] is compared with the others, or with COERCE_MIX, all are one column of a compound SELECT.
+// It sets SQL_MEETS_AFFINITY, which is all that it can do for an item without tokens.
+void sql_remove_affinities(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
 // Returns the inferred type of a result that is either the `any` value `a`, or `b`, as in CASE.
 enum held_type sql_inferred_either(const struct sql_item *a, const struct sql_item *b);
 // These four make SQLite use the numeric value of a decimal stored as a string: in min and max, in

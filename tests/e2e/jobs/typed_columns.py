@@ -21,7 +21,7 @@ SCHEMA = """schema = schema "sale" { id = "integer", shop = "text", till = "inte
                                      at = "time", price = "number", note = "any?" }"""
 SHOP = """
 local sales = from "sales" { SCHEMA }
-sales :by { "shop", "till" }
+sales :by("shop", "till")
       :aggregate { n = count(), top = max "id", paid = last "paid", at = max "at",
                    low = min "price", note = last "note" } :into "tills"
 sales :into(table "sales" [[ id integer primary key, shop text, price real, note any ]]
@@ -43,6 +43,14 @@ MIXED = ["select t.shop, s.id from tills t join sales s on t.till = s.note",
          "select id from sales where note in (select till from tills)",
          "select t.till, s.id from (select till from tills) t, sales s where t.till = s.note",
          "select v.shop, s.id from shops v join sales s on v.total = s.note",
+         "select shop from tills where till in (select shop from sales)",
+         "select id from sales where shop in (select till from tills)",
+         "select t.shop, s.id from tills t, sales s where t.till between s.note and s.shop",
+         "select t.shop, s.id from tills t, sales s where (t.till, 1) = (s.note, 1)",
+         "select id from sales where note = (select till from tills where shop = '1')",
+         "select t.shop, u.shop as other from tills t join tills u on t.till = u.shop",
+         "select x from (select till as x from tills union select note from sales limit 99)",
+         "select shop from tills where shop = 7 or till = '2'",
          "select s.id, case t.till when s.note then 1 end as hit from tills t, sales s"]
 USING = "select shop, id from tills join (select id, note as till from sales) using (till)"
 TILLS = {"shop": "TEXT", "till": "INTEGER", "n": "INTEGER", "top": "INTEGER", "paid": "INTEGER",
@@ -51,7 +59,8 @@ TILLS = {"shop": "TEXT", "till": "INTEGER", "n": "INTEGER", "top": "INTEGER", "p
 
 class Shop(Server):
     def __init__(self, edition, more="", schema=SCHEMA, fail=""):
-        super().__init__("--topic=sales=1", env={"LEAT_FAIL": fail} if fail else {})
+        super().__init__("--topic=sales=1", "--topic=other=1", "--topic=answers=1",
+                         settings="return { sql = true }", env={"LEAT_FAIL": fail} if fail else {})
         self.args.append(self.save(edition, more, schema))
 
     def save(self, edition, more="", schema=SCHEMA):
@@ -87,7 +96,8 @@ class Shop(Server):
         if local:
             rows = json.loads(self.leat("query", "shop", query, "--json").out)
         else:
-            rows = self.request("POST", "/v1/jobs/shop/sql", {"sql": query}).json["rows"]
+            rows = self.request("POST", "/v1/jobs/shop/sql", {"sql": query}).json
+        assert isinstance(rows, list), rows
         return sorted(map(repr, rows))
 
 
@@ -103,7 +113,8 @@ class NewFiles(Case):
         old, new = self.shop(4), self.shop(5)
         self.assertEqual(new.types("tills"), TILLS)
         self.assertEqual(new.types("shops"),
-                         {"shop": "TEXT", "n": "INTEGER", "total": "REAL", "_leat_key_shop": ""})
+                         {"shop": "TEXT", "n": "INTEGER", "total": "REAL", "_leat_key_shop": "",
+                          "_leat_rows": "INTEGER", "_leat_sum1": "BLOB"})
         self.assertEqual((old.types("tills")["shop"], old.types("shops")["total"]), ("ANY", "ANY"))
         self.assertEqual(new.sql("select t.name from sqlite_schema t, pragma_table_info(t.name) c"
                                  " where c.type = 'ANY'"), [])
@@ -117,7 +128,7 @@ class NewFiles(Case):
 
     def test_a_declared_table_still_refuses_a_value_of_another_type(self):
         more = """local sums = table "sums" [[ shop any primary key, n integer ]]
-            sales :each(function(s, ctx) ctx.db.sums:add({ shop = s.shop }, { n = 1 << 62 }) end)"""
+            sales :map(function(s, ctx) ctx.db.sums:add(s.shop, { n = 1 << 62 }) end)"""
         for edition in 4, 5:
             s = self.shop(edition, more, sales=[*SALES, {**SALES[0], "id": 8, "shop": "y"}])
             self.assertEqual(s.sql("select count(*) from _leat_parked"), [(1,)])
@@ -138,11 +149,11 @@ class NewFiles(Case):
         self.assertNotEqual(self.results_of_readers(5, "affinity_ignores_readers"),
                             self.results_of_readers(4))
 
-    def test_a_key_that_is_looked_up_gets_no_type(self):
-        more = """local by_shop = sales :by "shop" :aggregate { top = max "id" } :into "tops"
-            from "asks" :join("tops", { on = "shop", as = "found" }) :to "answers" """
+    def test_a_table_that_a_function_reads_gets_no_types(self):
+        more = """sales :by "shop" :aggregate { top = max "id" } :into "tops"
+            from "other" :map(function(v, ctx) return ctx.db.tops:get(v.shop) end) :to "answers" """
         s = self.enterContext(Shop(5, more))
-        self.assertEqual(s.types("tops"), {"shop": "", "top": "INTEGER", "_leat_state": "BLOB"})
+        self.assertEqual(s.types("tops"), {"shop": "", "top": "", "_leat_state": "BLOB"})
 
 
 class Edits(Case):
