@@ -20,6 +20,8 @@
 #include <strings.h>
 
 #include "projections/query/query_error_hints.h"
+#include "projections/search/search_layout.h"
+#include "projections/search/search_query.h"
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/ddl_internal.h"
 #include "projections/tables/history.h"
@@ -486,8 +488,10 @@ static int build_view(struct db *db, const struct ddl *d, const struct plan_view
     struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
     struct buf sql = BUF_EMPTY;
     struct db_stmt *s = NULL;
-    int rc;
+    int rc = search_refuse(q.sql, SEARCH_IN_VIEW, e);
 
+    if (rc < 0)
+        return rc;
     if (sql_hide_columns(&q, a, NULL) && db_prepare_bytes(db, q.sql, &s, NULL) < 0)
         q.sql = bytes_str(v->sql); // check.c warns of it
     db_stmt_free(s);
@@ -665,6 +669,19 @@ static int build_views(struct db *db, const struct plan *p, struct arena *a, str
     return rc;
 }
 
+static int build_search(struct db *db, const struct plan *p, struct arena *a, struct ddl *out,
+                        struct err *e)
+{
+    for (int i = 0; i < p->n_tables; i++) {
+        const struct plan_table *t = &p->tables[i];
+        int rc = search_layout_build(db, t, &out->tables[i], a, e);
+
+        if (rc < 0)
+            return blame(p, t->line, t->select != NULL ? "view" : "table", t->name, rc, e);
+    }
+    return 0;
+}
+
 int ddl_build_from(struct db *scratch, struct db *file, const struct plan *p, struct arena *a,
                    struct ddl *out, struct err *e)
 {
@@ -682,5 +699,7 @@ int ddl_build_from(struct db *scratch, struct db *file, const struct plan *p, st
         rc = history_build(scratch, p, a, out, e);
     if (rc == 0)
         rc = build_indexes(scratch, p, a, out, e);
-    return rc == 0 ? build_views(scratch, p, a, out, e) : rc;
+    if (rc == 0)
+        rc = build_views(scratch, p, a, out, e);
+    return rc == 0 ? build_search(scratch, p, a, out, e) : rc;
 }
