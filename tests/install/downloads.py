@@ -86,6 +86,7 @@ DOWNLOADS = {
     "serializers-2.11": pypi("interop/clients/serializers-2.11.txt"),
     "serializers-protobuf": pypi("interop/clients/serializers-protobuf.txt"),
     "pandas": pypi("interop/clients/dataframes.txt"),
+    "sqlite-tools": pypi("interop/clients/sqlite_tools.txt"),
     "webhooks": pypi("interop/clients/webhooks.txt"),
     "openapi": pypi("interop/conformance/openapi.txt"),
     "json-schema-suite": pypi(

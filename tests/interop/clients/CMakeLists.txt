@@ -21,6 +21,7 @@ leat_outside_test(clients_redacted_events@java redacted_events.py Java TIER clie
                   NEEDS java-clients-3)
 leat_outside_test(clients_applications applications.py TIER optimised
                   NEEDS pandas duckdb typescript)
+leat_outside_test(clients_sqlite_tools sqlite_tools.py TIER optimised PIP sqlite-tools)
 leat_outside_test(clients_exports exports.py TIER optimised NEEDS pandas duckdb)
 leat_outside_test(clients_exports@long exports.py -k exact_sum ENV LEAT_LONG=1 TIER faults
                   NEEDS pandas duckdb)
