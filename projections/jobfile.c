@@ -112,7 +112,8 @@ static int furnish(struct jobfile *jf, struct err *e)
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         if (jf->ddl.tables[i].view == NULL)
-            rc = db_exec(jf->db, file_layout_statement(&jf->ddl, &jf->ddl.tables[i], &jf->arena), e);
+            rc = db_exec(jf->db, file_layout_statement(&jf->ddl, &jf->ddl.tables[i], &jf->arena),
+                         e);
     if (rc == 0)
         rc = history_create(jf, e);
     if (rc == 0)

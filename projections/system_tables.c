@@ -106,9 +106,9 @@ static const struct system_column batches[] = {
 };
 
 // The SQL of the view _leat_outbox; runtime/engine/output/batch_packer.c describes `places`.
-// LIKE_COLUMN gives an expression the declared type of column `c`, by a second row that is never read.
-// One compound SELECT for the whole view would make SQLite extract every value even to count the
-// rows. DuckDB rewrites a UNION into SQL that SQLite refuses, and then lists no table at all.
+// LIKE_COLUMN gives an expression the declared type of column `c`, by a second row that is never
+// read. One compound SELECT for the whole view would make SQLite extract every value even to count
+// the rows. DuckDB rewrites a UNION into SQL that SQLite refuses, and then lists no table at all.
 #define LIKE_COLUMN(c, x) "(VALUES (" x "), ((SELECT " #c " FROM _leat_batches WHERE 0)))"
 #define PLACE(i) "json_extract(r.value, '$[" #i "]')"
 #define FIELD(at, n) "substr(b.batch, " PLACE(at) ", " PLACE(n) ")"
@@ -749,8 +749,7 @@ static void append_create(const struct system_table *t, bool avoids_any, struct 
     if (t->key != NULL)
         buf_printf(sql, ", PRIMARY KEY (%s)", t->key);
     buf_printf(sql, ")%s%s%s;%s", is_strict ? " STRICT" : "", is_strict && !key_is_rowid ? "," : "",
-               key_is_rowid ? "" : " WITHOUT ROWID",
-               t->indexes != NULL ? t->indexes : "");
+               key_is_rowid ? "" : " WITHOUT ROWID", t->indexes != NULL ? t->indexes : "");
 }
 
 static int create(struct db *db, bool new_file, bool avoids_any, struct err *e)

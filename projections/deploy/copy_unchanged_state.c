@@ -140,13 +140,13 @@ static bool copy_table(struct pair *p, const char *table)
 static void keep_old_values(struct pair *p, const struct lineage *l, const char *table)
 {
     const struct jobtable *t = ddl_readable(&l->ddl, table);
-    const char *create;
 
     if (t == NULL || pair_columns(p, table, false) == NULL)
         return;
-    int rc = file_layout_for_rows(p->db, "old", &l->ddl, t, l->arena, &create, &p->err);
+    int rc = file_layout_has_misfit(p->db, "old", t, l->arena, &p->err);
     if (rc == 1)
-        rc = file_layout_recreate(p->db, table, create, l->arena, &p->err);
+        rc = file_layout_recreate(p->db, table, file_layout_for_rows(&l->ddl, t, false, l->arena),
+                                  l->arena, &p->err);
     p->err.code = rc;
     // Recreating a table enables foreign keys.
     (void)sqlite3_db_config(db_handle(p->db), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);

@@ -129,15 +129,17 @@ static int put_difference(struct jobfile *jf, const struct difference *d, struct
 static int recreate_table(struct jobfile *jf, const struct jobtable *t,
                           const struct sketch_table *was, struct sketch_table is, struct err *e)
 {
-    int rc = file_layout_for_rows(jf->db, "main", &jf->ddl, t, &jf->arena, &is.create, e);
+    int rc = file_layout_has_misfit(jf->db, "main", t, &jf->arena, e);
 
     is.name = t->name;
+    is.create = file_layout_for_rows(&jf->ddl, t, rc == 0, &jf->arena);
     return rc < 0 ? rc : new_results_recreate_table(jf->db, was, &is, &jf->arena, e);
 }
 
 // Gives a table the columns of `is`, in their order, which the preupdate hook relies on.
-static int change_columns(struct jobfile *jf, const struct jobtable *t, const struct sketch_table *was,
-                          const struct sketch_table *is, struct err *e)
+static int change_columns(struct jobfile *jf, const struct jobtable *t,
+                          const struct sketch_table *was, const struct sketch_table *is,
+                          struct err *e)
 {
     const char *added = "";
     bool appends = was->n_columns <= is->n_columns;

@@ -138,7 +138,8 @@ static void in_select(struct typer *t, struct sql_item *x)
         if (sql_holds_exact(t, &column))
             column = (struct sql_item){.kind = KIND_WIDE, .scale = WIDE_AS_NUMBER};
         for (int k = 0; k < r.n_parts && t->unparsed == NULL; k++)
-            sql_remove_affinities(t, (struct sql_item *[]){&parts[i], &r.parts[k][i]}, 2, COERCE_EQUAL);
+            sql_remove_affinities(t, (struct sql_item *[]){&parts[i], &r.parts[k][i]}, 2,
+                                  COERCE_EQUAL);
         sql_apply_inferred(t, both, 2);
         for (int k = 0; k < r.n_parts && t->unparsed == NULL; k++) {
             both[1] = &r.parts[k][i];

@@ -240,6 +240,9 @@ static void merge(struct typer *t, struct sql_scope *s, const char *name)
             continue;
         last->merged |= UINT64_C(1) << mine;
         tree_using(t, &s->relations[i].fields[other], &last->fields[mine]);
+        struct sql_item a = last->fields[mine], b = s->relations[i].fields[other];
+        a.to = a.from, b.to = b.from; // USING has no place for a conversion
+        sql_remove_affinities(t, (struct sql_item *[]){&a, &b}, 2, COERCE_EQUAL);
         if (!sql_check_using(t, &last->fields[mine], &s->relations[i].fields[other]))
             typer_reject(t, "column %s has a different type in %s than in %s: join them with ON",
                          name, last->name, s->relations[i].name);

@@ -290,10 +290,6 @@ struct sql_item sql_common(struct typer *t, struct sql_item a, struct sql_item b
 
 bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql_item *b)
 {
-    struct sql_item left = *a, right = *b;
-
-    left.to = left.from, right.to = right.from; // USING has no place for a conversion
-    sql_remove_affinities(t, (struct sql_item *[]){&left, &right}, 2, COERCE_EQUAL);
     sql_inferred_warn_of_scales(t, a, "a join without on");
     sql_inferred_warn_of_scales(t, b, "a join without on");
     sql_warn_of_date_formats(t, (struct sql_item[]){*a, *b}, 2);

@@ -13,9 +13,9 @@ enum sql_feature {
     SQL_USES_LEVEL_2_FUNCTION = 2,
     SQL_USES_JSON_EACH = 4,
     SQL_USES_JSON_TREE = 8,
-    SQL_MAY_USE_ZONE = 16,  // a local date, or a string as a time, which may name a time zone
-    SQL_COMPUTES_WIDE = 32, // a call of a function for decimals of more than 18 digits
-    SQL_KEEPS_DIGITS = 64,  // a call of the function that gives a float all its digits in JSON
+    SQL_MAY_USE_ZONE = 16,    // a local date, or a string as a time, which may name a time zone
+    SQL_COMPUTES_WIDE = 32,   // a call of a function for decimals of more than 18 digits
+    SQL_KEEPS_DIGITS = 64,    // a call of the function that gives a float all its digits in JSON
     SQL_MEETS_AFFINITY = 128, // a value that a column.affinity could convert
 };
 

@@ -140,8 +140,8 @@ static void append_part(const struct jobtable *t, const struct definition_part *
     buf_printf(sql, " AS %s))", part->type);
 }
 
-static const char *statement_of(const struct ddl *d, const struct jobtable *t, bool has_affinities,
-                                struct arena *a)
+const char *file_layout_for_rows(const struct ddl *d, const struct jobtable *t, bool rows_fit,
+                                 struct arena *a)
 {
     struct sql_definition table = definition_of_statement(t->create, a);
     struct buf sql = BUF_EMPTY;
@@ -154,7 +154,7 @@ static const char *statement_of(const struct ddl *d, const struct jobtable *t, b
     buf_printf(&sql, "CREATE TABLE %s (", db_quoted(t->name, a));
     for (int i = 0; i < table.n_parts; i++) {
         buf_append_str(&sql, i > 0 ? ",\n" : "\n");
-        append_part(t, &table.parts[i], has_affinities, &sql);
+        append_part(t, &table.parts[i], rows_fit, &sql);
     }
     buf_append_str(&sql, bytes_eq_str(table.options, "STRICT") ? "\n)" : "\n) WITHOUT ROWID");
     return arena_move_str(a, &sql);
@@ -162,11 +162,11 @@ static const char *statement_of(const struct ddl *d, const struct jobtable *t, b
 
 const char *file_layout_statement(const struct ddl *d, const struct jobtable *t, struct arena *a)
 {
-    return statement_of(d, t, true, a);
+    return file_layout_for_rows(d, t, true, a);
 }
 
-int file_layout_for_rows(struct db *db, const char *schema, const struct ddl *d,
-                         const struct jobtable *t, struct arena *a, const char **out, struct err *e)
+int file_layout_has_misfit(struct db *db, const char *schema, const struct jobtable *t,
+                           struct arena *a, struct err *e)
 {
     const char *misfits = "0";
 
@@ -178,10 +178,7 @@ int file_layout_for_rows(struct db *db, const char *schema, const struct ddl *d,
                                    db_quoted(c->name, a), c->affinity);
     const char *sql =
         arena_printf(a, "SELECT 1 FROM %s.%s WHERE %s", schema, db_quoted(t->name, a), misfits);
-    int rc = db_query_exists(db, sql, NULL, e);
-
-    *out = statement_of(d, t, rc == 0, a);
-    return rc;
+    return db_query_exists(db, sql, NULL, e);
 }
 
 // --- existing tables ---
@@ -189,9 +186,9 @@ int file_layout_for_rows(struct db *db, const char *schema, const struct ddl *d,
 // Returns 1 if the table exists and is not STRICT, 0, or an error.
 static int has_new_layout(struct db *db, const struct jobtable *t, struct err *e)
 {
-    return db_query_exists(db,
-                           "SELECT 1 FROM pragma_table_list(?1) WHERE schema = 'main' AND NOT strict",
-                           DB_ARGS(db_str(t->name)), e);
+    return db_query_exists(
+        db, "SELECT 1 FROM pragma_table_list(?1) WHERE schema = 'main' AND NOT strict",
+        DB_ARGS(db_str(t->name)), e);
 }
 
 int file_layout_add_column(struct db *db, const struct jobtable *t, const char *column,
@@ -212,14 +209,14 @@ int file_layout_recreate(struct db *db, const char *table, const char *create, s
                          struct err *e)
 {
     return new_results_recreate_table(db, &(struct sketch_table){0},
-                                      &(struct sketch_table){.name = table, .create = create}, a, e);
+                                      &(struct sketch_table){.name = table, .create = create}, a,
+                                      e);
 }
 
 static int update_layout(struct db *db, const struct ddl *d, const struct jobtable *t,
                          struct arena *a, struct err *e)
 {
     bool is_allowed = edition_has(d->edition, RULE_TYPED_COLUMNS);
-    const char *create;
     int rc = has_new_layout(db, t, e);
 
     if (rc != 1)
@@ -231,8 +228,9 @@ static int update_layout(struct db *db, const struct ddl *d, const struct jobtab
     }
     if (is_allowed)
         return 0;
-    rc = file_layout_for_rows(db, "main", d, t, a, &create, e);
-    return rc < 0 ? rc : file_layout_recreate(db, t->name, create, a, e);
+    rc = file_layout_has_misfit(db, "main", t, a, e);
+    return rc < 0 ? rc
+                  : file_layout_recreate(db, t->name, file_layout_for_rows(d, t, rc == 0, a), a, e);
 }
 
 int file_layout_update(struct db *db, const struct ddl *d, struct arena *a, struct err *e)

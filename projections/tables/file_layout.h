@@ -15,10 +15,11 @@
 // Plans, fingerprints and the comparison of versions see only the definition, so one job runs on
 // both layouts, and a table keeps the one that it was created with.
 //
-// An affinity converts the values that a column stores or is compared with. None is ever converted:
+// An affinity converts what a column stores or is compared with. These rules prevent that:
 //
 //   - A column gets none if an operator, a materialized view or the job's SQL may compare it with a
-//     value of another type. In other SQL, the type checker removes it from such a comparison.
+//     value of another type. In ad hoc SQL, the type checker removes it from such a comparison,
+//     except where there is no operand to rewrite: in USING, and for `*` in a compound SELECT.
 //   - A table gets none if it is filled with older rows that have other types.
 //   - A table is recreated if an edit of the job takes the affinity from one of its columns.
 //
@@ -36,11 +37,12 @@ void file_layout_choose(struct db *scratch, struct db *file, const struct plan *
 
 // Returns the statement that creates a table of `d` in a file.
 const char *file_layout_statement(const struct ddl *d, const struct jobtable *t, struct arena *a);
-// Works like file_layout_statement, for a table that will get the rows of its namesake in `schema`.
-// Returns 1 if they make the statement differ, or else 0.
-int file_layout_for_rows(struct db *db, const char *schema, const struct ddl *d,
-                         const struct jobtable *t, struct arena *a, const char **out,
-                         struct err *e) LEAT_CHECKED;
+// Works like file_layout_statement, but gives no column its affinity unless `rows_fit`.
+const char *file_layout_for_rows(const struct ddl *d, const struct jobtable *t, bool rows_fit,
+                                 struct arena *a);
+// Returns 1 if the table's namesake in `schema` has a value that an affinity does not fit, or 0.
+int file_layout_has_misfit(struct db *db, const char *schema, const struct jobtable *t,
+                           struct arena *a, struct err *e) LEAT_CHECKED;
 // Adds a column, given as in the table's definition, to the table in its present layout.
 int file_layout_add_column(struct db *db, const struct jobtable *t, const char *column,
                            struct arena *a, struct err *e) LEAT_CHECKED;

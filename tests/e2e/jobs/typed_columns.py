@@ -75,7 +75,8 @@ class Shop(Server):
 
     def sell(self, sales=SALES):
         self.produce("sales", *sales)
-        self.wait_job("shop", lambda _: self.sql("select 1 from sales where id = ?", sales[-1]["id"]))
+        last = sales[-1]["id"]
+        self.wait_job("shop", lambda _: self.sql("select 1 from sales where id = ?", last))
 
     def sql(self, text, *params):
         path = Path(self.data, "jobs/shop", f"{self.job('shop')['version']}.db")

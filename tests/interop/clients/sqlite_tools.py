@@ -116,9 +116,10 @@ class Tools(unittest.TestCase):
             for name in names:
                 read = db.execute(f'select * from "{name}"').fetchall()
                 if name in rows:  # a value without a type arrives as SQLite's bytes for it
-                    columns = ", ".join(f'"{c}"' if type else f'cast("{c}" as blob)' for c, type in
-                                        job.sql(f"select name, type from pragma_table_info('{name}')"))
-                    self.assertEqual(ordered(read), ordered(job.sql(f'select {columns} from "{name}"')))
+                    types = job.sql(f"select name, type from pragma_table_info('{name}')")
+                    columns = (f'"{c}"' if type else f'cast("{c}" as blob)' for c, type in types)
+                    stored = job.sql(f'select {", ".join(columns)} from "{name}"')
+                    self.assertEqual(ordered(read), ordered(stored))
 
     def check_datasette(self, job: Job, names: list[str], rows: dict[str, Any]) -> None:
         port = free_port()
@@ -135,7 +136,8 @@ class Tools(unittest.TestCase):
 
         command = [sys.executable, "-m", "datasette", str(job.current), "--port", str(port),
                    "--setting", "sql_time_limit_ms", "600000"]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
+        quiet = subprocess.DEVNULL
+        with subprocess.Popen(command, stdout=quiet, stderr=quiet) as server:
             try:
                 until("Datasette answers", answers)
                 listing = json.loads(get(".json"))
@@ -174,13 +176,15 @@ class Tools(unittest.TestCase):
             self.assertEqual(db.sql("select title, n, top, last from titles").fetchall(),
                              [("rye", 3, 3, 1772704800000)])
             self.assertEqual(db.sql("select kg from shops where shop = '007'").fetchall(), [(4.0,)])
-            shown = db.sql("""select (price * 0.01)::text, split_part(cost, ':', 2)::decimal(38,2)::text,
-                epoch_ms("at")::text, make_timestamp(exact)::text, paid::boolean from sales""")
+            shown = db.sql("""select (price * 0.01)::text,
+                split_part(cost, ':', 2)::decimal(38,2)::text, epoch_ms("at")::text,
+                make_timestamp(exact)::text, paid::boolean from sales""")
             self.assertEqual(shown.fetchone(), ("12.50", "-1.25", "2026-03-05 10:00:00",
                                                 "2026-03-05 10:00:00.000001", True))
 
     def test_duckdb_lists_the_tables_of_an_earlier_edition(self) -> None:
-        job = self.enterContext(Job("shop", SHOP.replace("edition = 5", "edition = 4"), "sales", "hours"))
+        code = SHOP.replace("edition = 5", "edition = 4")
+        job = self.enterContext(Job("shop", code, "sales", "hours"))
         job.terminate()
         with contextlib.closing(sqlite3.connect(job.current)) as file:  # as release 0.3.0 has it
             file.executescript("drop view _leat_outbox; create view _leat_outbox as select"
