@@ -603,6 +603,7 @@ void sql_fix_affinity(struct typer *t, struct sql_item *x, const struct sql_item
 struct sql_item sql_coerce(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
 {
     if (how != COERCE_MIX) {
+        sql_remove_affinities(t, x, n, how);
         sql_apply_inferred(t, x, n);
         sql_compare_dates(t, x, n, how);
     }
