@@ -166,8 +166,13 @@ class Edits(Case):
         # The next version copies the tables into the new layout, and compares them with the old.
         more = 'sales :by "shop" :aggregate { n = count() } :into "counts"'
         self.assertEqual((s.deploy(5, more), s.cells(), s.types("tills")), (2, cells, TILLS))
+        leat("backup", f"{s.folder}/backup", "--data", s.data)
         s.terminate()
+        s.data += "-restored"
+        leat("restore", f"{s.folder}/backup", "--data", s.data)
         leat("verify", s.data)
+        s.start().settled("shop")
+        self.assertEqual((s.cells(), s.types("tills")), (cells, TILLS))
 
     def test_an_earlier_edition_gets_strict_tables_again(self):
         s = self.shop(5)
