@@ -53,6 +53,7 @@ PARTS = {
         "commands.py",
         "queries.py",
         "jwt_overhead.py",
+        "search.py",
         "purge.py",
     ],
     "cluster": [
