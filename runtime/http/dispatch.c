@@ -91,6 +91,7 @@ static bool has_unknown_queries(struct http_call *c)
 static void reject_path(struct http_call *c)
 {
     const struct http_peers *peers = &c->server->peers;
+    bool is_end_user = c->caller->kind == CALLER_END_USER;
     const char *job = NULL;
     struct route_match m;
     struct err e = {0};
@@ -110,7 +111,8 @@ static void reject_path(struct http_call *c)
         reject_method(c);
         return;
     }
-    if (peers->check_job != NULL && peers->check_job(c->app, job, &e) != 0) {
+    // The reason why a particular job does not run is not for end users.
+    if (peers->check_job != NULL && peers->check_job(c->app, is_end_user ? NULL : job, &e) != 0) {
         http_answer_problem(&c->answer, 503, "no-owner", "%s", e.text);
         http_answer_header(&c->answer, "Retry-After", "1");
         return;
@@ -122,7 +124,7 @@ static void reject_path(struct http_call *c)
         http_answer_header(&c->answer, "Retry-After", "1");
         return;
     }
-    if (c->caller->kind == CALLER_END_USER) {
+    if (is_end_user) {
         end_user_refuse(c);
         return;
     }

@@ -305,6 +305,8 @@ bool call_is_read(const struct http_call *c);                 // whether the met
 bool call_has_type(const struct http_call *c, const char *t); // whether the Content-Type is `t`
 // Reads and validates parameters and body. Returns false if it has set an error response.
 bool call_prepare(struct http_call *c, const struct route_match *m);
+// Returns the text of the first parameter with this name, or BYTES_NULL.
+struct bytes call_find_arg(const struct http_call *c, const char *name);
 // Removes a parameter from the call and returns its text, unless the named query `q`, which may be
 // NULL, declares it. A second occurrence stays, and is then reported as unknown.
 struct bytes call_take_arg(struct http_call *c, const struct plan_query *q, const char *name);

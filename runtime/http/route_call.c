@@ -59,7 +59,7 @@ bool call_has_type(const struct http_call *c, const char *t)
 
 // --- reading fields ---
 
-static struct bytes arg_text(const struct http_call *c, const char *name)
+struct bytes call_find_arg(const struct http_call *c, const char *name)
 {
     for (size_t i = 0; i < c->n_args; i++)
         if (bytes_eq_str(c->names[i], name))
@@ -91,7 +91,7 @@ struct value http_member(struct http_call *c, const char *name)
 
 static struct value field_value(struct http_call *c, const char *name, enum http_type type)
 {
-    struct bytes text = arg_text(c, name);
+    struct bytes text = call_find_arg(c, name);
 
     return bytes_is_null(text) ? http_member(c, name) : arg_value(text, type);
 }
@@ -107,7 +107,7 @@ const char *http_text(struct http_call *c, const char *name)
 
 struct bytes http_after(const struct http_call *c)
 {
-    return arg_text(c, "after");
+    return call_find_arg(c, "after");
 }
 
 int64_t http_int(struct http_call *c, const char *name, int64_t fallback)
@@ -261,7 +261,7 @@ void http_route_params(const struct http_route *r, struct http_field out[HTTP_PA
 // Rejects a parameter that is repeated with a different value, which would be silently ignored.
 static bool check_once(struct http_call *c, size_t i)
 {
-    if (bytes_eq(c->texts[i], arg_text(c, (const char *)c->names[i].p)))
+    if (bytes_eq(c->texts[i], call_find_arg(c, (const char *)c->names[i].p)))
         return true;
     http_answer_problem(&c->answer, 400, in_query.code, "parameter %.*s is given twice",
                         BYTES_FMT(c->names[i]));

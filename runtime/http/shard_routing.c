@@ -16,14 +16,6 @@ int shard_route_count(struct http_call *c, const char *job)
     return c->server->shard_hooks != NULL ? c->server->shard_hooks->count(c, job) : 1;
 }
 
-static struct bytes find_arg(const struct http_call *c, const char *name)
-{
-    for (size_t i = 0; i < c->n_args; i++)
-        if (bytes_eq_str(c->names[i], name))
-            return c->texts[i];
-    return BYTES_NULL;
-}
-
 // Sets c->shard from the text of ?shard=, or to HTTP_ALL_SHARDS if there is none.
 static bool read_shard(struct http_call *c, const char *job, struct bytes text)
 {
@@ -46,7 +38,7 @@ static bool read_shard(struct http_call *c, const char *job, struct bytes text)
 bool shard_route_request(struct http_call *c)
 {
     const char *job = route_names_job(c->route) ? http_text(c, "job") : NULL;
-    struct bytes shard = route_takes_shard(c->route) ? find_arg(c, "shard") : BYTES_NULL;
+    struct bytes shard = route_takes_shard(c->route) ? call_find_arg(c, "shard") : BYTES_NULL;
 
     c->shard = 0;
     c->n_shards = job != NULL ? shard_route_count(c, job) : 1;

@@ -49,6 +49,8 @@ from "rows" {{ key = "owner" }} :into(table "t" [[ id integer primary key, owner
 query "keyed" {{ {MINE}, shard = "me", sql = "select body from t where owner = :me order by id" }}
 query "merged" {{ {MINE}, sql = "select * from t",
   merge = "select body from rows where owner = :me order by id" }}
+query "first" {{ allow = "users", sql = "select id from t",
+  merge = "select id from rows order by id limit 1" }}
 query "everything" {{ sql = "select * from t", merge = "select * from rows" }}
 """
 # A job with `allow` that auth.jwt.jobs does not list.

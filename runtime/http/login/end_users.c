@@ -44,24 +44,22 @@ void end_user_redact(struct err *e)
 
 // Checks a parameter of a request for a shard's part. The process that merges the parts has filled
 // it, and uses it in the merge, so its version of the query must have chosen the same claim.
-static bool check_part_param(struct http_call *c, const struct bytes *given, struct bytes text)
+static bool check_part_param(struct http_call *c, struct bytes given, struct bytes text)
 {
-    if (given == NULL || !bytes_eq(*given, text))
+    if (bytes_is_null(given) || !bytes_eq(given, text))
         http_answer_problem(&c->answer, 503, "shard", "the query is being changed: try again");
     return !c->answer.problem;
 }
 
 static bool add_claim_param(struct http_call *c, const struct claim_param *p)
 {
-    const struct bytes *given = NULL;
+    struct bytes given = call_find_arg(c, (const char *)p->name.p);
 
-    for (size_t i = 0; i < c->n_args && given == NULL; i++)
-        given = bytes_eq(c->names[i], p->name) ? &c->texts[i] : NULL;
     if (shard_route_wants_part(c))
         return check_part_param(c, given, p->text);
-    if (given != NULL && fail_switch("end_user_chooses_claims"))
+    if (!bytes_is_null(given) && fail_switch("end_user_chooses_claims"))
         return true;
-    if (given != NULL) {
+    if (!bytes_is_null(given)) {
         http_answer_problem(&c->answer, 400, "parameter", CLAIM_GIVEN_FORMAT, BYTES_FMT(p->name));
     } else if (c->n_args == HTTP_ARGS_MAX) {
         http_answer_problem(&c->answer, 400, "parameter", "the request has too many parameters");
@@ -71,6 +69,15 @@ static bool add_claim_param(struct http_call *c, const struct claim_param *p)
         c->n_claims++;
     }
     return !c->answer.problem;
+}
+
+// A merge of fewer shards may return rows that it hides from the whole result, as with `limit` or
+// `not exists`.
+static bool omits_shards(const struct http_call *c, const struct plan_query *q)
+{
+    return q->merge != NULL && c->n_shards > 1 && !shard_route_wants_part(c) &&
+           !(bytes_is_null(call_find_arg(c, "shard")) &&
+             bytes_is_null(call_find_arg(c, "partial")));
 }
 
 bool end_user_bind_query(struct http_call *c, const struct plan_query *q)
@@ -84,6 +91,11 @@ bool end_user_bind_query(struct http_call *c, const struct plan_query *q)
     c->n_claims = 0;
     if (q->access.allow == NULL) {
         end_user_refuse(c);
+        return false;
+    }
+    if (omits_shards(c, q)) {
+        http_answer_problem(&c->answer, 403, "permission",
+                            "an end user gets the merge of all shards: omit shard and partial");
         return false;
     }
     if (query_claim_params(q, &c->caller->claims, &c->arena, &params, &e) != 0) {

@@ -32,13 +32,15 @@ static struct value_iter claims_of(const struct plan_access *x, struct arena *a)
 }
 
 // A claim is required even for an optional parameter, whose absence may select everybody's rows.
+// Some providers send an empty string instead, which all users without an email would then share.
 static int read_claim(const struct value *claims, struct bytes name, struct arena *a,
                       struct value *out, struct err *e)
 {
-    if (value_member(claims, name, a, out, NULL) != 0 || value_is_nil(out))
+    if (value_member(claims, name, a, out, NULL) != 0 || value_is_nil(out) ||
+        (out->type == VALUE_TEXT && out->s.n == 0))
         return err_set_tagged(e, LEAT_EINVAL, ERR_TAG_DENIED,
                               "the user's token lacks the claim %.*s", BYTES_FMT(name));
-    if (out->type == VALUE_TEXT && out->s.n > 0 &&
+    if (out->type == VALUE_TEXT &&
         (!bytes_is_utf8(out->s) || memchr(out->s.p, 0, out->s.n) != NULL))
         return err_set_tagged(e, LEAT_EINVAL, ERR_TAG_DENIED,
                               "the claim %.*s is not valid UTF-8, or contains a NUL",
@@ -67,9 +69,9 @@ int query_claim_params(const struct plan_query *q, const struct value *claims, s
         rc = read_claim(claims, claim, a, &v, e);
         if (rc == 0 && v.type != VALUE_TEXT)
             rc = value_write_json(&v, &json, e);
-        struct bytes text = rc == 0 && json.n == 0 ? v.s : buf_bytes(&json);
+        if (rc == 0)
+            p->text = arena_copy(a, v.type == VALUE_TEXT ? v.s : buf_bytes(&json));
         p->name = arena_copy(a, p->name); // the plan may be freed before the request ends
-        p->text = text.n > 0 ? arena_copy(a, text) : BYTES_LIT("");
         buf_deinit(&json);
     }
     return rc;

@@ -58,10 +58,13 @@ class Reference(InDirectory):
         for file in "sr.pw", "ca.pem":  # the example settings of a registry refer to these files
             (self.folder / file).write_text("unused")
         (self.folder / "tokens").touch()
+        key = {"kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}
+        (self.folder / "jwks.json").write_text(json.dumps({"keys": [key]}))
         for setting in TABLES["server"]:
             # The --kafka option overrides the addresses in the example.
             home = ["--kafka", cluster.address] if setting["example"].startswith("kafka") else []
-            example = setting["example"]
+            # The server must not contact the example's identity provider.
+            example = setting["example"].replace("//id.example/", "//127.0.0.1:1/")
             if setting["name"] == "user":  # this machine may lack the example's user
                 example = example.replace("leat", pwd.getpwuid(os.geteuid()).pw_name)
             if setting["name"] == "shards":  # the job that the example names must exist

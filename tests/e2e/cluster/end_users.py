@@ -42,10 +42,13 @@ class Forwarded(unittest.TestCase):
             for path in ("/mine", "/q/split/keyed", "/q/split/merged"):
                 self.assertEqual(bodies(node.get(path, user(owner))),
                                  [body_of(owner, 1), body_of(owner, 2)], path)
+        self.assertEqual(bodies(node.get("/q/split/merged", user("ann", groups=["g" * 40] * 120))),
+                         ["ann-1", "ann-2"])
         headers = node.get("/mine", ann).headers
         self.assertEqual(headers["Leat-Owner"], cluster.leader().peer)
         self.assertIn("private", headers["Cache-Control"])
         for path, status in [("/mine?me=bob", 400), ("/q/split/merged?me=bob", 400),
+                             ("/q/split/first?shard=1", 403),
                              ("/everything", 403), ("/q/split/everything", 403), ("/missing", 403),
                              ("/q/notes/roles", 403), ("/unlisted", 403), ("/v1/jobs/notes", 403)]:
             self.assertEqual(node.get(path, ann).status, status, path)

@@ -25,7 +25,7 @@ from tests.support.two_teams_server import KeptConnection
 
 ANN, BOB = user("ann"), user("bob")
 OPEN_QUERIES = ("notes.mine", "notes.of", "notes.first", "notes.count", "notes.broken",
-                "split.keyed", "split.merged")
+                "split.keyed", "split.merged", "split.first")
 OPEN_COMMANDS = ("notes.send.write", "notes.send.claim", "get_command_result")
 NAMES = {"job": "notes", "topic": "notes.events", "command": "moderate", "entity": "note",
          "id": "bob-1", "me": "bob"}
@@ -150,12 +150,20 @@ class Queries(Case):
     def test_a_request_cannot_give_a_parameter_that_a_claim_fills(self):
         for path in ("/mine?me=bob", "/mine?me=ann", "/mine?me", "/mine?%6de=bob", "/of/bob",
                      "/mine?me%00x=bob", "/mine?me=ann&me=bob", "/q/split/merged?me=bob",
-                     "/q/split/keyed?me=bob", "/q/split/merged?shard=0&me=bob"):
+                     "/q/split/keyed?me=bob", "/q/split/keyed?shard=0&me=bob"):
             self.assert_problem(self.get(path), 400, "parameter", "comes from the user's token")
         many = "&".join(f"p{i}=1" for i in range(64))
         self.assert_problem(self.get(f"/mine?{many}"), 400, "parameter", "too many")
         part = self.get("/q/split/merged?shard=0&me=ann", Accept="application/vnd.leat.part")
-        self.assertEqual(part.status, 400)
+        self.assertEqual(part.status, 403)
+
+    def test_a_merge_cannot_be_limited_to_some_shards(self):
+        top = self.get("/q/split/first").json
+        of_shards = [self.server.request("GET", f"/q/split/first?shard={i}").json for i in (0, 1)]
+        self.assertEqual([rows == top for rows in of_shards].count(True), 1)
+        for omission in "?shard=0", "?shard=1", ".csv?shard=1", "?partial", "?partial=1":
+            self.assert_problem(self.get(f"/q/split/first{omission}"), 403, "permission",
+                                "omit shard and partial")
 
     def test_other_callers_pass_the_parameter_themselves(self):
         token = {"Authorization": "Bearer " + self.server.add_token("backend", "--query", "notes")}
@@ -173,6 +181,7 @@ class Queries(Case):
         self.assertEqual(roles([1], level="3").json, [{"role": 1, "level": 3}])
         self.assert_problem(roles([]), 403, "permission", "lacks the claim level")
         self.assert_problem(roles(None, level=1), 403, "permission", "lacks the claim https:")
+        self.assert_problem(roles("", level=1), 403, "permission", "lacks the claim https:")
         self.assert_problem(roles("a\0b", level=1), 403, "permission", "NUL")
 
     def test_cursors_and_tags_belong_to_their_user(self):
@@ -311,6 +320,27 @@ class Changes(Case):
         until("it switches", lambda: s.leat("switch", "split", code=None).code == 0)
         until("version 2 serves", lambda: self.get("/q/split/everything").status == 200)
         self.assert_problem(self.get("/q/split/keyed"), 403, "permission")
+
+
+class Rebuild(Case):
+    def test_the_version_that_decides_a_command_also_admits_it(self):
+        s = self.server
+
+        def statuses():
+            return self.post("/notes/ann-1/moderate", {}).status, self.get("/mine").status
+
+        s.file("notes.lua", NOTES.replace(MINE, 'params = { me = "text" }'))
+        s.leat("reload", "notes")
+        held = NOTES.replace("edition = 5", "edition = 5, version = 2")
+        s.file("notes.lua", held.replace('"moderate" {', '"moderate" { allow = "users",'))
+        s.leat("switch", "notes", "--hold", code=None)
+        self.assertEqual(statuses(), (403, 403))
+        s.terminate()
+        s.start()  # version 1 comes from its database, with the change that was made in place
+        until("version 1 serves", lambda: self.get("/q/notes/count").status == 200)
+        self.assertEqual(statuses(), (403, 403))
+        until("it switches", lambda: s.leat("switch", "notes", code=None).code == 0)
+        until("version 2 serves", lambda: statuses() == (200, 200))
 
 
 class Language(unittest.TestCase):
