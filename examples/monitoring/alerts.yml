@@ -73,6 +73,13 @@ groups:
         annotations:
           summary: "The disk is full, or will be within a day ({{ $labels.subject }})"
           runbook: leat docs disk-full
+      - alert: LeatKeysUnreachable
+        expr: leat_problem_start_timestamp_seconds{code="keys-unreachable"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The identity provider's keys cannot be fetched ({{ $labels.subject }})"
+          runbook: leat docs keys-unreachable
       - alert: LeatRecordsAtRisk
         expr: leat_problem_start_timestamp_seconds{code="records-at-risk"}
         for: 1m

@@ -15,6 +15,7 @@
 // Views stored in the job database must work in any SQLite, so they use the inexact cast(total as
 // numeric), as do decimals mixed with floats. The collation _leat_decimal is used where the result
 // must remain a string, or where SQL allows no expression.
+#include <string.h>
 #include <strings.h>
 
 #include "projections/sql/sql_types_internal.h"
@@ -73,6 +74,49 @@ void sql_apply_inferred(struct typer *t, struct sql_item **x, int n)
         } else if (sql_holds(x[i], HELD_TEXT)) {
             x[i]->kind = KIND_TEXT;
         }
+    }
+}
+
+// Returns the storage class of all values of `x`, or "". A column without an affinity has none
+// either, because its index does not serve a comparison with a numeric one.
+static const char *storage_class(const struct sql_item *x)
+{
+    if (x->column != NULL && !x->computed && x->column->type == LOGICAL_ANY)
+        return x->column->affinity != NULL ? x->column->affinity : "";
+    if (x->kind == KIND_TEXT || x->kind == KIND_JSON || sql_holds(x, HELD_TEXT))
+        return "TEXT";
+    if (x->kind == KIND_INTEGER || x->kind == KIND_BOOL || x->kind == KIND_TIME ||
+        sql_holds(x, HELD_INTEGER) || sql_holds(x, HELD_BOOL) || sql_holds(x, HELD_TIME))
+        return "INTEGER";
+    return x->kind == KIND_REAL || x->kind == KIND_DECIMAL ? "NUMERIC" : "";
+}
+
+// Tests whether the affinity that `x` has in the file could convert a value of `other`.
+static bool may_convert(const struct sql_item *x, const struct sql_item *other,
+                        enum sql_coercion how)
+{
+    const char *own = x->column != NULL ? x->column->affinity : NULL, *its = storage_class(other);
+
+    if (own == NULL || other->kind == KIND_NULL || other->column == x->column ||
+        strcmp(own, its) == 0)
+        return false;
+    // A comparison takes all numbers as they are, and sql_coerce converts its constants.
+    bool are_numbers = strcmp(own, "TEXT") != 0 && strcmp(its, "TEXT") != 0 && its[0] != '\0';
+    bool is_converted = other->constant && other->kind != KIND_ANY && other->kind != KIND_JSON;
+    return how == COERCE_MIX || !(are_numbers || is_converted);
+}
+
+void sql_remove_affinities(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
+{
+    for (int i = 0; i < n; i++) {
+        // A column of text would in turn convert a number that has lost its affinity.
+        bool is_text = how != COERCE_MIX && x[i]->kind == KIND_TEXT, must_lose = false;
+
+        for (int k = 0; k < (i == 0 || how == COERCE_MIX ? n : 1); k++)
+            must_lose |= may_convert(x[i], x[k], how) || (is_text && may_convert(x[k], x[i], how));
+        t->features |= must_lose ? SQL_MEETS_AFFINITY : 0;
+        if (must_lose && x[i]->from < x[i]->to)
+            typer_wrap(t, x[i], "(+", ")");
     }
 }
 
@@ -190,7 +234,11 @@ void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct
     // A materialized view needs one spelling of each row, and a collation applies only to strings.
     bool can_collate = !t->stored;
     const struct sql_item *decimal = NULL, *date = &r->parts[0][i];
+    struct sql_item **all = arena_alloc(t->arena, (size_t)r->n_parts * sizeof(struct sql_item *));
 
+    for (int k = 0; k < r->n_parts; k++)
+        all[k] = &r->parts[k][i];
+    sql_remove_affinities(t, all, r->n_parts, COERCE_MIX);
     // In a column of text, the collation would merge different values such as '007' and '7'.
     for (int k = 0; k < r->n_parts; k++)
         can_collate &= r->parts[k][i].kind != KIND_TEXT ||

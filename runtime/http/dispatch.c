@@ -17,6 +17,7 @@
 #include "runtime/http/command_paths.h"
 #include "runtime/http/confirmed_responses.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/http/login/end_users.h"
 #include "runtime/http/query_route.h"
 #include "runtime/http/rows_csv_ndjson.h"
 #include "runtime/http/shard_routing.h"
@@ -90,6 +91,7 @@ static bool has_unknown_queries(struct http_call *c)
 static void reject_path(struct http_call *c)
 {
     const struct http_peers *peers = &c->server->peers;
+    bool is_end_user = c->caller->kind == CALLER_END_USER;
     const char *job = NULL;
     struct route_match m;
     struct err e = {0};
@@ -109,7 +111,8 @@ static void reject_path(struct http_call *c)
         reject_method(c);
         return;
     }
-    if (peers->check_job != NULL && peers->check_job(c->app, job, &e) != 0) {
+    // The reason why a particular job does not run is not for end users.
+    if (peers->check_job != NULL && peers->check_job(c->app, is_end_user ? NULL : job, &e) != 0) {
         http_answer_problem(&c->answer, 503, "no-owner", "%s", e.text);
         http_answer_header(&c->answer, "Retry-After", "1");
         return;
@@ -119,6 +122,10 @@ static void reject_path(struct http_call *c)
                             "this process does not know the queries of all jobs yet, because it "
                             "has neither their schemas nor their deployed code: try again");
         http_answer_header(&c->answer, "Retry-After", "1");
+        return;
+    }
+    if (is_end_user) {
+        end_user_refuse(c);
         return;
     }
     http_answer_problem(&c->answer, 404, NULL,
@@ -168,6 +175,9 @@ static bool begins_replicated_paging(const struct http_call *c, const struct htt
 
 static bool resolve_shard(struct http_call *c, const struct http_path *p)
 {
+    c->n_shards = http_job_shard(p->job).count;
+    if (c->n_shards > 1 && !end_user_bind_query(c, p->query)) // a claim may be the shard's key
+        return false;
     c->confirmed = begins_replicated_paging(c, p);
     return call_take_spreadsheet(c, p->query) && http_call_take_confirmed(c, p->query) &&
            shard_route_query(c, p->job, p->query, p->query->merge != NULL);
@@ -219,9 +229,10 @@ static void serve_query(struct http_call *c, struct http_path *p, bool as_file)
         return;
     }
     if (http_forward(c, p->job->name, c->shard) || !move_to_shard(c, p) ||
-        !query_route_reached(c, p->job))
+        !end_user_bind_query(c, p->query) || !query_route_reached(c, p->job))
         return;
     q.named = p->query;
+    q.n_params = c->n_args;
     if (as_file)
         add_file_headers(c, p->query);
     if (c->format == HTTP_EVENTS && c->server->config.live != NULL)
@@ -280,6 +291,13 @@ static bool has_long_parameter(const struct http_call *c)
     return false;
 }
 
+// Leaves refusals to the worker, so that each is audited once.
+static bool may_run_inline(const struct http_call *c, const struct http_path *p)
+{
+    return caller_may_query(c->caller, p->job->name) &&
+           (c->caller->kind != CALLER_END_USER || p->query->access.allow != NULL);
+}
+
 bool dispatch_inline(struct request *r)
 {
     struct http_call *c = &r->call;
@@ -290,12 +308,12 @@ bool dispatch_inline(struct request *r)
 
     if (c->route != NULL || c->format == HTTP_EVENTS || !paths_find(c, &p, &m))
         return false;
-    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED &&
-        caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(p.job->name)) && call_prepare(c, &m) &&
-        c->min_position.n == 0 && !has_long_parameter(c) && resolve_shard(c, &p) &&
+    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED && may_run_inline(c, &p) &&
+        call_prepare(c, &m) && c->min_position.n == 0 && resolve_shard(c, &p) &&
         c->shard != HTTP_ALL_SHARDS &&
         http_locate(c->server, p.job->name, c->shard, owner) == HTTP_PLACE_HERE && !c->confirmed &&
-        move_to_shard(c, &p) && query_route_reached(c, p.job)) {
+        move_to_shard(c, &p) && end_user_bind_query(c, p.query) && !has_long_parameter(c) &&
+        query_route_reached(c, p.job)) {
         struct query_request q = query_of(c, &p);
         q.deadline_ms = INLINE_MS;
         r->stats = p.stats;

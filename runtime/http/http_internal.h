@@ -6,6 +6,7 @@
 #define LEAT_HTTP_HTTP_INTERNAL_H
 
 #include "runtime/base/clock.h"
+#include "runtime/base/hashmap.h"
 #include "runtime/base/thread_pool.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/request_stats.h"
@@ -81,6 +82,7 @@ struct http_server {
     int n_forwards;
     struct link exports; // the requests that are queued or running as exports, the oldest first
     int n_exports;
+    struct hashmap end_users; // by principal, an int with the number of requests in progress
 
     struct session_store session_store; // zeroed unless the server is a node of a cluster
     atomic_bool is_renewing;            // a worker is renewing a session in that store
@@ -119,6 +121,7 @@ struct password_login_state {
     int64_t due_ms; // the end of the delay in progress, or 0; guarded by the server's lock
     bool delayed, checked;
     bool awaits_session; // the cookie's session may not have reached this node yet
+    bool awaits_keys;    // jwt_verify has returned LEAT_EAGAIN; `authenticate` is called again
     bool given_up;       // the request has been answered with 503
 };
 
@@ -129,6 +132,14 @@ struct held_response {
     int64_t until_ms; // the deadline once the response is held, and 0 before
 };
 
+// What CORS means for a request (login/cors.c).
+enum cors_state {
+    CORS_NONE,       // the server lists no origins, or the route is not for applications
+    CORS_NOT_LISTED, // the route is, but the request is not from a listed origin
+    CORS_ALLOWED,
+    CORS_PREFLIGHT, // an accepted preflight; it has its response, and no route
+};
+
 struct request {
     struct http_call call;
     struct http_listener *listener;
@@ -137,6 +148,7 @@ struct request {
     int fd;                            // -1 if the request has an origin
     struct registry *registry;         // the schema registry that the request is for, or NULL
     enum request_state state;
+    enum cors_state cors;
     bool has_nul; // the path contains %00, which would truncate it
     // The undecoded path, if it contains %2F. On a registry's port it is always set, and includes
     // the query string.
@@ -170,6 +182,8 @@ struct request {
     bool is_relayed;         // the response is the owner's or says why not, and no handler has run
 
     struct http_caller caller;
+    struct arena claims;     // the memory of an end user's claims
+    int *n_of_user;          // the entry of http_server.end_users that counts the request, or NULL
     char address[46];        // the client's IP address; "" where nothing depends on it
     const char *login_error; // why the request's credential was not accepted, or NULL
     bool has_session_token;  // Leat-Token belongs to the caller's session
@@ -262,6 +276,15 @@ bool access_is_cross_origin(const struct http_call *c);
 // Returns whether the Origin is https, as it also is through a proxy that terminates TLS.
 bool call_has_tls_origin(const struct http_call *c);
 
+// Sets the response if the request is a preflight from a listed origin, and returns whether it is
+// (login/cors.c). It precedes authentication, since a preflight has no credential.
+bool cors_answer_preflight(struct request *r);
+// Sets r->cors for any other request, after routing.
+void cors_classify(struct request *r);
+// Returns whether the request is cross-origin, and CORS does not allow it.
+bool cors_forbids(const struct http_call *c);
+void cors_add_headers(struct MHD_Response *to, const struct request *r);
+
 // Copies what a stream needs to repeat the checks of its request. Returns NULL if their result
 // cannot change. The caller frees it with heap_free.
 struct stream_guard *stream_guard_new(const struct http_call *c);
@@ -283,6 +306,8 @@ bool call_is_read(const struct http_call *c);                 // whether the met
 bool call_has_type(const struct http_call *c, const char *t); // whether the Content-Type is `t`
 // Reads and validates parameters and body. Returns false if it has set an error response.
 bool call_prepare(struct http_call *c, const struct route_match *m);
+// Returns the text of the first parameter with this name, or BYTES_NULL.
+struct bytes call_find_arg(const struct http_call *c, const char *name);
 // Removes a parameter from the call and returns its text, unless the named query `q`, which may be
 // NULL, declares it. A second occurrence stays, and is then reported as unknown.
 struct bytes call_take_arg(struct http_call *c, const struct plan_query *q, const char *name);

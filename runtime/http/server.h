@@ -11,6 +11,7 @@
 
 struct audit;
 struct authorizer;
+struct jwt_verifier;
 struct login_throttle;
 struct password_checker;
 struct registry;
@@ -22,6 +23,8 @@ struct http_config {
     const struct listener_list *listeners; // replaces `host` and `port` unless NULL; it is copied
     const char *const *hosts; // names allowed in Host besides localhost, 127.0.0.1, ::1 and `host`
     size_t n_hosts;
+    const char *const *origins; // those whose pages may use queries and commands (login/cors.c)
+    size_t n_origins;
     const char *token;                      // gives the right to change things; NULL: nobody has it
     const struct http_route *const *routes; // ends with NULL; the first that fits is taken
     const char *unavailable;                // if set, every request gets 503 with this message
@@ -35,6 +38,7 @@ struct http_config {
     struct authorizer *authorizer;      // tokens and ACLs; NULL: only `token` is accepted
     struct password_checker *passwords; // NULL: Basic authentication is refused
     struct login_throttle *throttle;    // required with `passwords`
+    struct jwt_verifier *jwt;           // verifies end users; NULL without `auth.jwt`
     const char *spool_dir;              // the directory for the unnamed files of exports
     void *app;
 };

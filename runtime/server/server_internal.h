@@ -8,6 +8,7 @@
 #include "runtime/jobs/deploy/rebuild/version_files.h"
 #include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/server/access/http_logins.h"
+#include "runtime/server/access/key_fetcher.h"
 #include "runtime/server/last_known_time.h"
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"
@@ -35,6 +36,7 @@ struct server {
     struct peers *peers;               // NULL without replication
     struct audit_writer *audit_writer; // NULL without an audit trail
     struct http_logins logins;
+    struct key_fetcher jwt_keys;
     struct node_role role;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
@@ -51,6 +53,7 @@ struct server {
     bool ready;                   // this server has written the ready file
     size_t last_retried;          // index of the last job that the server tried to restart
     int64_t prune_ms;             // when to look next for old job versions to delete
+    int pruned_level;             // the feature level at the last such look
     uint64_t loops_checked;       // a hash of the plans that job_loops_warn has seen last
     void **parts;                 // the state of each component in config.api->parts
     size_t n_parts;

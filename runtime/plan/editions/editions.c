@@ -5,6 +5,7 @@
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/access/plan_access.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/moved_nulls.h"
@@ -603,6 +604,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
                                  "the server numbers it, and decides how to deploy each edit",
                                  false, line_unknown},
+    // The rule changes what other programs see, and none of a job's results.
+    [RULE_TYPED_COLUMNS] = {"typed-columns", 5, "a column that takes any value has the type ANY",
+                            "in a new table it has the type of its values, or none", false,
+                            line_unknown},
     [RULE_EXACT_STORED_VIEWS] = {"exact-stored-views", 5,
                                  "other programs read a view with SQLite's own lower, upper, like, "
                                  "floats in JSON and arithmetic",
@@ -713,6 +718,7 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, needs_job_language_2(p), LEVEL_OF(JOB_LANGUAGE));
     require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
+    require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
     for (int i = 0; i < p->n_tables; i++)
         require_level(&level, p->tables[i].n_search > 0, LEVEL_OF(SEARCH_INDEX));

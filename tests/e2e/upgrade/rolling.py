@@ -35,6 +35,7 @@ from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "c
 """
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
 EDITION_5 = (ROOT / "tests/golden/edition-5.lua").read_text()
+END_USERS = (ROOT / "tests/golden/end-users.lua").read_text()
 ABSENT_VIEWS = (ROOT / "tests/golden/absent-views.lua").read_text()
 PREVIOUS_LEVEL, LEVEL = 2, 3
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
@@ -128,8 +129,9 @@ class OneRelease(Hosting):
         self.start()
         self.runs_edition(4)
         first = self.processes[0]
-        first.file("j.lua", EDITION_5)
-        self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "j")
+        for code in END_USERS, EDITION_5:
+            first.file("j.lua", code)
+            self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "j")
         self.succeeds(first, "nodes", "raise")
         self.succeeds(first, "reload", "j")
         self.runs_edition(5)
@@ -148,6 +150,8 @@ class OneRelease(Hosting):
         self.broker().produce("events", {"i": 1})
         self.until("the job has the row", lambda: total(self.owner()) == 1)
         self.assertEqual(stored(), 2)
+        link = Path(self.owner().data, "jobs", "j", "current.db")
+        self.assertFalse(link.is_symlink())  # the previous release would replicate it
         if "LEAT_BEFORE" in os.environ:
             standby = next(p for p in self.processes if p is not self.owner())
             install(standby, os.environ["LEAT_BEFORE"])
@@ -156,6 +160,7 @@ class OneRelease(Hosting):
             install(standby, binary())
             standby.start()
         self.succeeds(self.processes[0], "nodes", "raise")
+        self.until("the owner has the link", link.is_symlink)
         for process in self.processes:
             process.terminate()
         self.start()
