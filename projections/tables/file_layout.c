@@ -3,6 +3,7 @@
 
 #include <sqlite3.h>
 #include <string.h>
+#include <strings.h>
 
 #include "projections/deploy/new_results.h"
 #include "projections/deploy/sketch.h"
@@ -46,16 +47,21 @@ static const char *known_type(const struct plan *p, int table, const struct colu
     const struct type *row = p->nodes[p->tables[table].aggregate].out.value;
     enum type_kind kind = type_member(row, bytes_str(c->name))->kind;
 
-    if (kind == TYPE_INTEGER || kind == TYPE_TIME || kind == TYPE_BOOL)
+    // A time in a key keeps its fraction of a millisecond (timestamp_key).
+    if (kind == TYPE_INTEGER || kind == TYPE_BOOL || (kind == TYPE_TIME && c->pk == 0))
         return "INTEGER";
     return kind == TYPE_TEXT ? "TEXT" : NULL;
 }
 
-// Tests whether an operator or a stage of a materialized view may compare the column. Both rely on
-// the column's definition.
-static bool is_compared(const struct plan *p, const struct view_stages *stages, int table,
-                        const struct column *c)
+// Tests whether an operator, a stage of a materialized view or a foreign key may compare the
+// column. All rely on the column's definition.
+static bool is_compared(const struct plan *p, const struct ddl *d, const struct view_stages *stages,
+                        int table, const struct column *c)
 {
+    for (const struct jobtable *t = d->tables; t < d->tables + d->n_tables; t++)
+        for (int i = 0; i < t->n_fks; i++)
+            if (strcasecmp(t->fks[i].parent, p->tables[table].name) == 0)
+                return true;
     for (int i = 0; i < p->n_nodes; i++)
         if (plan_node_uses(&p->nodes[i], table, c->pk > 0 ? TABLE_READS : TABLE_FN_READ))
             return true;
@@ -98,7 +104,7 @@ void file_layout_choose(struct db *scratch, struct db *file, const struct plan *
                 continue;
             if (file != NULL)
                 c->affinity = affinity_in_file(file, t, c, a);
-            else if (is_careless || !is_compared(p, stages, i, c))
+            else if (is_careless || !is_compared(p, d, stages, i, c))
                 c->affinity = known_type(p, i, c);
             may_change |= c->affinity != NULL && file == NULL && !is_careless;
         }
@@ -115,29 +121,37 @@ void file_layout_choose(struct db *scratch, struct db *file, const struct plan *
 
 // --- statements ---
 
+// Appends the check that STRICT makes. With typeof(), SQLite would keep a statement journal.
+static void append_type_check(const char *name, const char *type, struct arena *a, struct buf *sql)
+{
+    name = db_quoted(name, a);
+    buf_printf(sql, " CHECK (CAST(%s AS %s) IS %s", name, type, name);
+    // A sum that overflows may be the float -2^63, which is equal to the least integer.
+    if (strcmp(type, "INTEGER") == 0)
+        buf_printf(sql, " AND %s + 1 <> %s", name, name);
+    buf_append_byte(sql, ')');
+}
+
 // Appends a column's definition or a constraint, for a table that is not STRICT.
 static void append_part(const struct jobtable *t, const struct definition_part *part,
-                        bool has_affinities, struct buf *sql)
+                        bool has_affinities, struct arena *a, struct buf *sql)
 {
-    const struct column *c = part->name != NULL ? jobtable_column(t, bytes_str(part->name)) : NULL;
-
-    if (part->name != NULL && strcmp(part->type, "ANY") == 0) {
-        const uint8_t *type = part->tokens[1].text.p, *rest = type + strlen("ANY");
-
-        buf_append(sql, part->text.p, (size_t)(type - part->text.p));
-        buf_append_str(sql, has_affinities && c != NULL && c->affinity != NULL ? c->affinity : "");
-        buf_append(sql, rest, (size_t)(part->text.p + part->text.n - rest));
+    if (part->name == NULL) {
+        buf_append_bytes(sql, part->text);
         return;
     }
-    buf_append_bytes(sql, part->text);
-    if (c == NULL || !t->is_declared || c->is_virtual)
-        return;
-    // A call of typeof() would make SQLite keep a statement journal.
-    buf_append_str(sql, " CHECK (");
-    sql_append_name(sql, c->name);
-    buf_append_str(sql, " IS CAST(");
-    sql_append_name(sql, c->name);
-    buf_printf(sql, " AS %s))", part->type);
+    const struct column *c = jobtable_column(t, bytes_str(part->name));
+    struct bytes type = part->tokens[1].text;
+    const uint8_t *rest = type.p + type.n;
+    bool is_any = strcmp(part->type, "ANY") == 0;
+
+    buf_append(sql, part->text.p, (size_t)((is_any ? type.p : rest) - part->text.p));
+    if (is_any && has_affinities && c != NULL && c->affinity != NULL)
+        buf_append_str(sql, c->affinity);
+    // The check comes first, because SQLite would give it the name of an earlier constraint.
+    if (!is_any && c != NULL && t->is_declared && !c->is_virtual)
+        append_type_check(c->name, part->type, a, sql);
+    buf_append(sql, rest, (size_t)(part->text.p + part->text.n - rest));
 }
 
 const char *file_layout_for_rows(const struct ddl *d, const struct jobtable *t, bool rows_fit,
@@ -154,7 +168,7 @@ const char *file_layout_for_rows(const struct ddl *d, const struct jobtable *t, 
     buf_printf(&sql, "CREATE TABLE %s (", db_quoted(t->name, a));
     for (int i = 0; i < table.n_parts; i++) {
         buf_append_str(&sql, i > 0 ? ",\n" : "\n");
-        append_part(t, &table.parts[i], rows_fit, &sql);
+        append_part(t, &table.parts[i], rows_fit, a, &sql);
     }
     buf_append_str(&sql, bytes_eq_str(table.options, "STRICT") ? "\n)" : "\n) WITHOUT ROWID");
     return arena_move_str(a, &sql);
@@ -201,7 +215,7 @@ int file_layout_add_column(struct db *db, const struct jobtable *t, const char *
         return rc;
     buf_printf(&sql, "ALTER TABLE %s ADD COLUMN %s", db_quoted(t->name, a), rc ? "" : column);
     if (rc == 1)
-        append_part(t, definition_of_table(column, a).parts, true, &sql);
+        append_part(t, definition_of_table(column, a).parts, true, a, &sql);
     return db_exec(db, arena_move_str(a, &sql), e);
 }
 

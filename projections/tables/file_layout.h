@@ -17,9 +17,9 @@
 //
 // An affinity converts what a column stores or is compared with. These rules prevent that:
 //
-//   - A column gets none if an operator, a materialized view or the job's SQL may compare it with a
-//     value of another type. In ad hoc SQL, the type checker removes it from such a comparison,
-//     except where there is no operand to rewrite: in USING, and for `*` in a compound SELECT.
+//   - A column gets none if an operator, a materialized view, a foreign key or the job's SQL may
+//     compare it with a value of another type. In ad hoc SQL, the type checker removes it from such
+//     a comparison, unless it has no operand to rewrite: USING, and `*` in a compound SELECT.
 //   - A table gets none if it is filled with older rows that have other types.
 //   - A table is recreated if an edit of the job takes the affinity from one of its columns.
 //

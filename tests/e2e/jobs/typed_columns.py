@@ -128,12 +128,35 @@ class NewFiles(Case):
                 self.assertEqual(new.ask(query, local=True), old.ask(query, local=True))
 
     def test_a_declared_table_still_refuses_a_value_of_another_type(self):
+        # The second sum of `lows` overflows to the float that is equal to the least integer.
         more = """local sums = table "sums" [[ shop any primary key, n integer ]]
-            sales :map(function(s, ctx) ctx.db.sums:add(s.shop, { n = 1 << 62 }) end)"""
+            local lows = table "lows" [[ shop any primary key, n integer ]]
+            from "other" :map(function(v, ctx)
+              if v.n > 0 then ctx.db.sums:add(1, v) else ctx.db.lows:add(1, v) end
+            end)"""
+        big = 1 << 62
         for edition in 4, 5:
-            s = self.shop(edition, more, sales=[*SALES, {**SALES[0], "id": 8, "shop": "y"}])
-            self.assertEqual(s.sql("select count(*) from _leat_parked"), [(1,)])
-            self.assertEqual(s.sql("select distinct n from sums"), [(1 << 62,)])
+            s = self.shop(edition, more)
+            s.produce("other", *({"n": n} for n in (big, -big, big, -big - 1)))
+            s.settled("shop")
+            self.assertEqual(s.sql("select n from sums union all select n from lows union all"
+                                   " select count(*) from _leat_parked"), [(big,), (-big,), (2,)])
+
+    def test_a_foreign_key_converts_nothing(self):
+        more = """sales :by "till" :aggregate { n = count() } :into "counts"
+            from "other" :into(table "visits" [[ id integer primary key,
+                                                 till any references counts (till) ]])"""
+        for edition in 4, 5:
+            s = self.shop(edition, more)
+            s.produce("other", {"id": 1, "till": "7"}, {"id": 2, "till": 7})
+            s.settled("shop")
+            self.assertEqual(s.sql("select * from visits"), [(2, 7)])
+
+    def test_a_time_in_a_key_may_be_no_integer(self):
+        s = self.shop(5, 'sales :by "at" :aggregate { n = count() } :into "times"',
+                      sales=[{**SALES[0], "at": "2026-01-01T00:00:00.0005Z"}])
+        self.assertEqual((s.types("times")["at"], s.sql("select at from times")),
+                         ("", [(1767225600000.5,)]))
 
     def results_of_readers(self, edition, fail=""):
         more = f"""query "both" {{ sql = [[ {USING} ]] }}
@@ -189,6 +212,18 @@ class Edits(Case):
         self.assertCountEqual(s.get("/q/shop/both").json,
                               [{"shop": shop, "id": id} for shop, id in
                                (("007", 2), ("7", 2), ("007", 6), ("7", 6), ("7", 4), ("1", 4))])
+
+    def test_a_function_that_begins_to_read_a_table_takes_its_types(self):
+        more = """sales :by "till" :aggregate { n = count() } :into "counts"
+            from "other" :map(function(v, ctx) return { id = v.id, n = READ } end)
+                         :into(table "found" [[ id integer primary key, n integer ]])"""
+        s = self.shop(5, more.replace("READ", "0"))
+        self.assertEqual(s.types("counts")["till"], "INTEGER")
+        read = "(ctx.db.counts:get(v.till) or {}).n"
+        self.assertEqual(s.deploy(5, more.replace("READ", read), options=["--from-now"]), 1)
+        s.produce("other", {"id": 1, "till": "7"}, {"id": 2, "till": 7})
+        s.settled("shop")
+        self.assertEqual(s.sql("select * from found"), [(1, None), (2, 2)])
 
     def test_a_column_loses_the_type_that_the_plan_no_longer_knows(self):
         s = self.shop(5)
