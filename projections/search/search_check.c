@@ -18,7 +18,7 @@ static int hash_row(void *arg, struct db_stmt *row)
     return 0;
 }
 
-// Hashes the positions of each term, which it looks up as a search does, and the lengths for bm25.
+// Hashes the positions of each term, which it looks up as a search does.
 static int hash_index(struct db *db, const char *fts, struct arena *a, uint64_t *hash,
                       struct err *e)
 {
@@ -33,13 +33,8 @@ static int hash_index(struct db *db, const char *fts, struct arena *a, uint64_t 
 
     if (rc == 0)
         rc = db_each(db,
-                     arena_printf(a,
-                                  "SELECT p.term, p.doc, p.col, p.offset FROM _leat_terms t"
-                                  " CROSS JOIN _leat_positions p ON p.term = t.term"
-                                  " UNION ALL SELECT id, sz, 0, 0 FROM %s_docsize"
-                                  " UNION ALL SELECT id, block, 0, 0 FROM %s_data" // the totals
-                                  " WHERE id = 1 AND EXISTS (SELECT 1 FROM %s_docsize)",
-                                  fts, fts, fts),
+                     "SELECT p.term, p.doc, p.col, p.offset FROM _leat_terms t"
+                     " CROSS JOIN _leat_positions p ON p.term = t.term",
                      NULL, hash_row, hash, e);
     int dropped = db_exec(
         db, "DROP TABLE IF EXISTS temp._leat_terms; DROP TABLE IF EXISTS temp._leat_positions",

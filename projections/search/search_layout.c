@@ -89,7 +89,8 @@ static void write_statements(struct search_layout *s, const struct key_lists *k,
     s->join = k->join;
     s->texts = texts;
     s->create = arena_printf(a,
-                             "CREATE VIRTUAL TABLE %s USING fts5(%s, tokenize = '%s');"
+                             "CREATE VIRTUAL TABLE %s USING fts5(%s, columnsize = 0,"
+                             " tokenize = \"%s %s %s %s '%s' %s '%s'\");"
                              "CREATE TABLE %s (id INTEGER PRIMARY KEY, %sUNIQUE (%s));",
                              s->fts, columns + strlen(", "), SEARCH_TOKENIZER, s->keys, k->columns,
                              k->names);

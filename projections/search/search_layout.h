@@ -4,7 +4,7 @@
 // that maps primary keys to its rowids. For a table or materialized view T with two searched
 // columns and a primary key of one text:
 //
-//   CREATE VIRTUAL TABLE _leat_search_T_fts USING fts5(c0, c1, tokenize = '...')
+//   CREATE VIRTUAL TABLE _leat_search_T_fts USING fts5(c0, c1, columnsize = 0, tokenize = "...")
 //   CREATE TABLE _leat_search_T_keys (id INTEGER PRIMARY KEY, k0 TEXT NOT NULL, UNIQUE (k0))
 //
 // c0, c1, ... are the columns in the order of `search`, and k0, k1, ... those of the stored primary
@@ -27,7 +27,11 @@
 #define SEARCH_PREFIX "_leat_search_"
 #define SEARCH_FTS_NAME SEARCH_PREFIX "%s_fts"
 #define SEARCH_KEYS_NAME SEARCH_PREFIX "%s_keys"
-#define SEARCH_TOKENIZER "unicode61 remove_diacritics 2"
+// FTS5's tokenizer and its arguments. The vowel signs of scripts such as Devanagari are marks, so
+// marks belong to a word, except the variation selectors that follow an emoji.
+#define SEARCH_TOKENIZER                                                                           \
+    "unicode61", "remove_diacritics", "2", "categories", "L* N* Co Mn Mc", "separators",           \
+        "\uFE0E\uFE0F"
 
 // The statements that keep an index. An id is the rowid in both of its tables.
 enum search_statement {

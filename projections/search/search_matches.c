@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An eponymous virtual table, _leat_search(TABLE, TEXT), with the keys and BM25 ranks of the rows
+// An eponymous virtual table, _leat_search(TABLE, TEXT), with the keys and ranks of the rows
 // that match a typed text. It runs the FTS5 query as a statement of its own, past the authorizer.
 // So no policy has to allow what FTS5 does, and no user's SQL can read the index, call FTS5's
 // functions or use its query syntax.
@@ -201,7 +201,7 @@ static int matches_find_index(struct matches_table *t, const char *table,
     const char *keys = db_quoted(arena_printf(&a, SEARCH_KEYS_NAME, table), &a);
     bool was_trusted = db_set_trusted(db, true);
     const char *sql =
-        arena_printf(&a, "SELECT iif(?2, bm25(%s), 0.0), rowid FROM main.%s(?1)", fts, fts);
+        arena_printf(&a, "SELECT iif(?2, _leat_rank(%s), 0.0), rowid FROM main.%s(?1)", fts, fts);
     int rc = sqlite3_prepare_v2(db_handle(db), sql, -1, &x.find, NULL);
 
     sql = arena_printf(&a, "SELECT * FROM main.%s WHERE id = ?1", keys);
@@ -311,9 +311,9 @@ static int matches_filter(sqlite3_vtab_cursor *base, int plan, const char *unuse
     c->text = sqlite3_value_dup(argv[MATCHES_TEXT]);
     if (c->text == NULL)
         return SQLITE_NOMEM;
-    int rc = matches_find_index(t, table != NULL ? table : "", &c->index);
+    int rc = search_words_quote(t->connection.tokenizer, sql_value_text(c->text), &query);
     if (rc == SQLITE_OK)
-        rc = search_words_quote(t->connection.tokenizer, sql_value_text(c->text), &query);
+        rc = matches_find_index(t, table != NULL ? table : "", &c->index);
     if (rc == SQLITE_OK && query.n > 0)
         rc = matches_collect(c, buf_cstr(&query));
     buf_deinit(&query);

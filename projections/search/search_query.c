@@ -65,8 +65,8 @@ static void append_table_columns(struct db *db, const struct jobtable *t, struct
     }
 }
 
-// A rank depends on all rows of the table, as a window function does. So a live query is not
-// skipped when a row outside its filter changes.
+// The model cannot tell which rows match, or their ranks. Its window functions depend on all rows,
+// so that no analysis takes a change of the table for one that a live query cannot see.
 const char *search_model(const struct jobtable *t, struct arena *a)
 {
     struct buf sql = BUF_EMPTY;

@@ -15,7 +15,7 @@
 //
 //   search_query.c     the expansion, and the refusals
 //   search_matches.c   _leat_search, the only reader of the index (search_layout.h)
-//   search_words.c     the words of the typed text, and _leat_excerpt
+//   search_words.c     the words of the typed text, _leat_rank and _leat_excerpt
 #ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 #define LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 
@@ -54,6 +54,7 @@ struct search_tokenizer;
 int search_excerpt_install(struct db *db, struct search_tokenizer **out,
                            struct err *e) LEAT_CHECKED;
 // Appends the FTS5 query for a typed text, or nothing if it has no words. Returns SQLite's code.
+// The first call also registers _leat_rank.
 int search_words_quote(struct search_tokenizer *t, struct bytes text, struct buf *out);
 
 #endif

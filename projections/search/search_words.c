@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tokenization of what a user has typed, and keyword-in-context excerpts. Both use the tokenizer of
-// the index, so they agree with it on what a word is, and on case and diacritics.
+// Tokenization of what a user has typed, ranking, and keyword-in-context excerpts. All use the
+// tokenizer of the index, so they agree with it on what a word is, and on case and diacritics.
 //
 // The typed text is only a list of words. The last one is a prefix if nothing follows it.
+//
+// A rank depends only on its row, like PostgreSQL's ts_rank. FTS5's bm25() also uses statistics of
+// the whole table: any write would move rows between pages, shards would rank differently, and a
+// rank would reveal the words of rows that the user may not read.
 //
 // An excerpt is HTML: escaped text, with <mark> around the words that match. FTS5's snippet() is
 // not used, because it cannot escape, so a document could contain any marks that it is given.
 #include <sqlite3.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "projections/search/search_layout.h"
@@ -19,7 +22,8 @@
 #include "runtime/base/heap.h"
 
 enum {
-    TYPED_WORDS_MAX = 32, // later words are ignored
+    TYPED_WORDS_MAX = 32,    // later words are ignored
+    RANK_HALVING_WORDS = 16, // an occurrence after so many words counts half
     EXCERPT_WORDS = 24,
     EXCERPT_WORDS_BEFORE = 5, // the context before the first match
     EXCERPT_BYTES_MAX = 1000, // before escaping
@@ -59,17 +63,43 @@ struct excerpt_source {
     int score; // the number of typed words in the passage
 };
 
+// --- ranks ---
+
+// Implements _leat_rank(FTS_TABLE). An occurrence counts less in a later column, and later in its
+// column. The sum for a word saturates, so that repeating one word cannot outweigh the others.
+static void rank_function(const Fts5ExtensionApi *api, Fts5Context *row, sqlite3_context *c, int n,
+                          sqlite3_value **v)
+{
+    double score = 0;
+
+    (void)n, (void)v;
+    for (int word = 0; word < api->xPhraseCount(row); word++) {
+        Fts5PhraseIter it;
+        double sum = 0;
+        int column, offset;
+        int rc = api->xPhraseFirst(row, word, &it, &column, &offset);
+
+        if (rc != SQLITE_OK) {
+            sqlite3_result_error_code(c, rc);
+            return;
+        }
+        for (; column >= 0; api->xPhraseNext(row, &it, &column, &offset))
+            sum += 1 / ((1 + 2.0 * column) * (1 + (double)offset / RANK_HALVING_WORDS));
+        score += sum / (sum + 1);
+    }
+    sqlite3_result_double(c, -score);
+}
+
 // --- the tokenizer ---
 
 static int tokenizer_create(struct search_tokenizer *t)
 {
-    char definition[] = SEARCH_TOKENIZER, *rest = NULL;
-    const char *name = strtok_r(definition, " ", &rest), *args[sizeof definition];
+    const char *definition[] = {SEARCH_TOKENIZER};
     bool was_trusted = db_set_trusted(t->db, true);
     fts5_api *api = NULL;
     sqlite3_stmt *s = NULL;
     void *ctx = NULL;
-    int n = 0, rc = sqlite3_prepare_v2(db_handle(t->db), "SELECT fts5(?1)", -1, &s, NULL);
+    int rc = sqlite3_prepare_v2(db_handle(t->db), "SELECT fts5(?1)", -1, &s, NULL);
 
     if (rc == SQLITE_OK) {
         (void)sqlite3_bind_pointer(s, 1, (void *)&api, "fts5_api_ptr", NULL);
@@ -79,10 +109,12 @@ static int tokenizer_create(struct search_tokenizer *t)
     (void)db_set_trusted(t->db, was_trusted);
     if (rc != SQLITE_OK || api == NULL)
         return rc != SQLITE_OK ? rc : SQLITE_ERROR;
-    while ((args[n] = strtok_r(NULL, " ", &rest)) != NULL)
-        n++;
-    rc = api->xFindTokenizer(api, name, &ctx, &t->ops);
-    return rc == SQLITE_OK ? t->ops.xCreate(ctx, args, n, &t->handle) : rc;
+    rc = api->xCreateFunction(api, "_leat_rank", NULL, rank_function, NULL);
+    if (rc == SQLITE_OK)
+        rc = api->xFindTokenizer(api, definition[0], &ctx, &t->ops);
+    return rc == SQLITE_OK
+               ? t->ops.xCreate(ctx, definition + 1, ARRAY_LEN(definition) - 1, &t->handle)
+               : rc;
 }
 
 static void tokenizer_free(void *tokenizer)
@@ -111,6 +143,8 @@ static int add_typed_word(void *ctx, int flags, const char *folded, int n, int s
     struct typed_words *w = ctx;
 
     (void)flags;
+    if (n == 0) // an accent without a letter
+        return SQLITE_OK;
     w->written[w->n] = bytes_of(w->text.p + start, (size_t)(end - start));
     w->folded[w->n++] = arena_copy(&w->arena, bytes_of(folded, (size_t)n));
     w->ends_in_prefix = (size_t)end == w->text.n;

@@ -319,9 +319,37 @@ class Statements(Case):
         query = """query "q" { page = "rank, slug", sql = [[ select slug, rank
             from search('articles', 'tea') where abs(-9223372036854775807 - (author = 'z')) ]] }"""
         rows = [{"slug": f"s{i}", "body": "tea", "author": "a"} for i in range(9)]
-        self.serve(query, [*rows, {"slug": "z", "body": "tea and more", "author": "z"}])
+        self.serve(query, [*rows, {"slug": "z", "body": "more tea", "author": "z"}])
         self.assertEqual([row["slug"] for row in self.get("/q/j/q?limit=2").json], ["s0", "s1"])
         self.assertIn("overflow", self.get("/q/j/q?limit=20").body)
+
+    def test_a_word_counts_more_in_an_earlier_column_or_place_and_if_it_is_repeated(self):
+        rows = [{"title": "Tea"}, {"title": "All about tea"}, {"body": "Tea, more tea"},
+                {"body": "Tea"}, {"body": "There is no tea"}]
+        self.serve(FIND, [row | {"slug": str(9 - i)} for i, row in enumerate(rows)])
+        self.assertEqual([row["slug"] for row in self.find("tea")], list("98765"))
+
+    def test_writing_other_rows_changes_no_rank_and_so_no_page(self):
+        self.serve(FIND, [{"slug": f"s{i}", "body": "and " * i + "tea"} for i in range(12)])
+        before, written = self.find("tea"), []
+
+        def write_and_get(path):
+            written.append({"slug": f"w{len(written)}", "body": "long and unrelated " * 200})
+            self.write(written[-1])
+            return self.get(path)
+
+        self.assertEqual(paged_rows(write_and_get, "/q/j/find?q=tea&limit=3"), before)
+        self.assertGreater(len(written), 3)
+        self.write({"slug": "x", "title": "tea"})
+        self.assertEqual(self.find("tea")[1:], before)
+
+    def test_marks_belong_to_their_word(self):
+        texts = {"hand": "हाथ नहीं", "were": "वे थे", "heart": "❤\ufe0ftea cafe\u0301"}
+        self.serve(FIND, [{"slug": slug, "body": body} for slug, body in texts.items()])
+        for typed, excerpts in {"थे": ["वे <mark>थे</mark>"], "हा": ["<mark>हाथ</mark> नहीं"],
+                                "❤\ufe0f \u0301 tea": ["❤\ufe0f<mark>tea</mark> cafe\u0301"],
+                                "café": ["❤\ufe0ftea <mark>cafe\u0301</mark>"]}.items():
+            self.assertEqual([row["excerpt"] for row in self.find(typed)], excerpts)
 
     def test_a_repeated_word_counts_once(self):
         self.serve(FIND, ROWS)
@@ -357,7 +385,7 @@ class Statements(Case):
         live = [self.enterContext(closing(Subscriber(s, path))) for path in paths]
         for row in (
             {"slug": "d", "title": "Greens", "author": "ann"},
-            {"slug": "e", "title": "Unrelated rows change the ranks", "author": "eve"},
+            {"slug": "d", "title": "More greens", "author": "ann"},
             {"slug": "a", "title": "Black", "body": "tea", "author": "ann"},
         ):
             self.write(row)

@@ -258,7 +258,6 @@ class Index(unittest.TestCase):
                        f"delete from {index}_keys where id = 1;"
                        f"delete from {index}_fts where rowid = 1",
                        f"insert into {index}_fts (c0) values ('milk')",
-                       f"update {index}_fts_docsize set sz = x'0202'",
                        f"update {index}_fts set c0 = 'milk' where rowid = 1;"
                        f"update {index}_fts_content set c0 = 'tea' where id = 1"):
             with self.subTest(damage):
