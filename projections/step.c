@@ -85,48 +85,15 @@ static void step_abort(struct store *s)
     DEBUG_ASSERT(step_is_sound(jf));
 }
 
-struct foreign_table {
-    struct jobfile *jf;
-    const char *name; // in jf->scratch; NULL if there is none
-};
-
-// Stops the loop at a table that the plan lacks.
-static int note_if_foreign(void *arg, struct db_stmt *row)
-{
-    struct foreign_table *found = arg;
-    const struct ddl *ddl = &found->jf->ddl;
-
-    for (int i = 0; i < ddl->n_tables; i++)
-        for (const struct jobtable *t = &ddl->tables[i]; t != NULL; t = t->history)
-            if (bytes_eq_str(db_column_text(row, 0), t->name))
-                return 0;
-    found->name = arena_printf(&found->jf->scratch, "%.*s", BYTES_FMT(db_column_text(row, 0)));
-    return 1;
-}
-
-// A program that keeps tables of its own in the file, as Litestream does, usually leaves the job's
-// rows alone. Only the user can know that, so the job stops either way.
 static int check_foreign_writes(struct jobfile *jf, struct err *e)
 {
-    struct foreign_table found = {jf, NULL};
-
     if (db_foreign_commits(jf->db) == jf->foreign_commits)
         return 0;
-    (void)!db_each(jf->db,
-                   "SELECT name FROM sqlite_schema WHERE type = 'table'"
-                   " AND name NOT GLOB '_leat_*' AND name NOT GLOB 'sqlite_*' ORDER BY 1",
-                   NULL, note_if_foreign, &found, e);
-    if (found.name != NULL)
-        return err_set(e, LEAT_EFENCED,
-                       "another program has written to the job database, and keeps its table %s "
-                       "there; tools that write, such as Litestream, cannot share the file: stop "
-                       "that program, run `leat reload`, and take backups with `leat backup`. If "
-                       "it has changed the job's rows, restore a copy, or %s",
-                       found.name, recompute_advice(jf->plan));
     return err_set(e, LEAT_EFENCED,
                    "another program has written to the job database, so its rows may no longer "
-                   "match the input; restore a copy of it, or %s. If it has changed no rows, make "
-                   "it open the file read-only, and run `leat reload`",
+                   "match the input. Tools that write, such as Litestream, cannot share the file: "
+                   "stop that program, and take backups with `leat backup`. If it has changed none "
+                   "of the job's rows, run `leat reload`; otherwise restore a copy, or %s",
                    recompute_advice(jf->plan));
 }
 

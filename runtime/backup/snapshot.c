@@ -104,14 +104,37 @@ static bool is_state_log(struct backup_snapshot *s, const char *path)
            strstr(buf_cstr(&s->state_logs), arena_printf(&s->arena, "%s;", path)) != NULL;
 }
 
+// Describes `path`, with a mode of 0 if it does not exist. A confined server can create symbolic
+// links below the top level, so these are followed only to a directory that is no more privileged.
+static int stat_entry(struct backup_snapshot *s, const char *path, struct stat *st, struct err *e)
+{
+    const char *full = full_path(s, path);
+    struct stat link = {0};
+
+    *st = link;
+    if (lstat(full, &link) != 0 || (S_ISLNK(link.st_mode) && stat(full, st) != 0))
+        return errno == ENOENT ? 0 : err_errno(e, errno, "%s", full);
+    if (!S_ISLNK(link.st_mode))
+        *st = link;
+    else if (strchr(path, '/') != NULL &&
+             (S_ISDIR(st->st_mode) ? link.st_uid != 0 && link.st_uid != st->st_uid
+                                   : kind_of(path) != EXCLUDED))
+        return err_set(e, LEAT_EINVAL,
+                       "%s is a symbolic link to a file or to another user's directory, which a "
+                       "backup does not follow: remove it, or put its target in its place",
+                       full);
+    return 0;
+}
+
 // Adds the file at `path`, or all files below it, to the snapshot without opening them.
 static int find_files(struct backup_snapshot *s, const char *path, struct err *e)
 {
     const char *full = full_path(s, path), **names;
     struct stat st;
+    int rc = stat_entry(s, path, &st, e);
 
-    if (stat(full, &st) != 0)
-        return errno == ENOENT ? 0 : err_errno(e, errno, "%s", full);
+    if (rc != 0)
+        return rc;
     int kind = S_ISREG(st.st_mode) ? kind_of(path) : EXCLUDED;
     if (kind != EXCLUDED && (kind != BACKUP_SNAPSHOT_DATABASE || st.st_size > 0))
         ARRAY_PUSH(s->files, s->n_files, s->files_cap,
@@ -119,7 +142,7 @@ static int find_files(struct backup_snapshot *s, const char *path, struct err *e
                                                   (enum backup_snapshot_kind)kind, .fd = -1}));
     if (!S_ISDIR(st.st_mode) || is_left_out(s, path) || is_state_log(s, path))
         return 0;
-    int rc = io_file_list(full, &s->arena, &names, e);
+    rc = io_file_list(full, &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         rc = find_files(s, arena_printf(&s->arena, "%s/%s", path, *names), e);
     return rc;
@@ -377,11 +400,13 @@ static int by_path(const void *left, const void *right)
 // Adds a job's directory. Shards commit independently, so each is held at an instant of its own.
 static int hold_job(struct backup_snapshot *s, const char *job, struct err *e)
 {
-    const char *path = arena_printf(&s->arena, DATADIR_JOBS "/%s", job), **names;
+    const char *path = arena_printf(&s->arena, DATADIR_JOBS "/%s", job), **names = NULL;
 
     if (job_stored_shards(s->dir, job) <= 1)
         return hold_changing(s, path, e);
-    int rc = io_file_list(full_path(s, path), &s->arena, &names, e);
+    int rc = stat_entry(s, path, &(struct stat){0}, e);
+    if (rc == 0)
+        rc = io_file_list(full_path(s, path), &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         rc = hold_changing(s, arena_printf(&s->arena, "%s/%s", path, *names), e);
     return rc;

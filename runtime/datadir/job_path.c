@@ -98,10 +98,12 @@ static void put_roles(struct buf *text, const struct job_roles *r)
         buf_printf(text, "purged %lld\n", (long long)r->purged);
 }
 
-// Returns what current.db must point to, or "" if it must not exist.
+// Returns what current.db must point to, or "" if it must not exist. A directory without roles is
+// a standby's, or gets them when its job starts.
 static const char *link_target(const struct job_roles *roles, struct arena *a)
 {
-    if (roles->retired != 0 || feature_level() < LEVEL_OF(CURRENT_LINK))
+    if (roles->of[JOB_ANSWERS] == 0 || roles->retired != 0 ||
+        feature_level() < LEVEL_OF(CURRENT_LINK))
         return "";
     return arena_printf(a, "%d.db", roles->of[JOB_ANSWERS]);
 }
@@ -153,7 +155,6 @@ bool job_link_is_wrong(const char *data_dir, const char *job)
     return is_wrong;
 }
 
-// A directory without roles is a standby's, or gets them when its job starts.
 void job_links_repair(const char *data_dir)
 {
     struct arena a = {0};
@@ -161,8 +162,7 @@ void job_links_repair(const char *data_dir)
 
     for (const char **job = job_instances(data_dir, &a); *job != NULL; job++) {
         job_roles_read(data_dir, *job, &roles);
-        if (roles.of[JOB_ANSWERS] != 0)
-            (void)link_update(data_dir, *job, &roles);
+        (void)link_update(data_dir, *job, &roles);
     }
     arena_deinit(&a);
 }
@@ -180,7 +180,7 @@ int job_roles_write(const char *data_dir, const char *job, const struct job_role
     ok = ok && db_capture_rename_versions(beside, path, buf_bytes(&text));
     int rc = ok ? 0 : err_errno(e, errno, "%s", path);
     failpoint_value("roles_renamed", bytes_str(runs));
-    int error = ok && roles->of[JOB_ANSWERS] != 0 ? link_update(data_dir, job, roles) : 0;
+    int error = ok ? link_update(data_dir, job, roles) : 0;
     if (error != 0)
         warn_job(CODE("operation-failed"), job,
                  "other programs must open %d.db, since the symbolic link " DB_CURRENT_LINK

@@ -17,6 +17,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/db/db_deletion.h"
 #include "runtime/db/db_internal.h"
 #include "runtime/db/db_library_probe.h"
 #include "runtime/db/db_limits.h"
@@ -347,8 +348,10 @@ static int configure(struct db *db, const char *path, const struct db_options *o
     if (rc == 0)
         rc = db_query_int(db, "SELECT count(*) FROM sqlite_schema", &(int64_t){0}, e);
     db_guard_install(db);
-    if (rc == 0 && o->mode == DB_READER)
+    if (rc == 0 && o->mode == DB_READER) {
+        db_holder_declare(db, path);
         rc = db_guard_reader(db, e);
+    }
     return rc;
 }
 

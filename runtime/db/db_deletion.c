@@ -23,61 +23,70 @@
 // and one of these bytes of the WAL index during a transaction.
 enum { CONNECTION_LOCK_AT = 0x40000002, CONNECTION_LOCKS = 510 };
 enum { SNAPSHOT_LOCK_AT = 123, SNAPSHOT_LOCKS = 5 };
-enum { PROCESS_NAME_SIZE = 17 };
+enum { OWN_READER_LOCK_AT = CONNECTION_LOCK_AT + CONNECTION_LOCKS }; // SQLite does not use it
 
 // In the order of their deletion: the WAL has rows too, and is found by its database's name.
 static const char *const file_suffixes[] = {"-shm", "-wal", ""};
 
 // --- other processes ---
 
-static bool read_process_name(pid_t pid, char name[PROCESS_NAME_SIZE])
-{
-    char path[32];
-
-    snprintf(path, sizeof path, "/proc/%d/comm", (int)pid);
-    FILE *f = fopen(path, "re");
-    bool is_known = f != NULL && fscanf(f, "%16[ -~]", name) == 1;
-
-    if (f != NULL)
-        (void)fclose(f);
-    return is_known;
-}
-
 // The kernel reports no lock of this process, and no id for a process in another container.
 static struct db_holder holder_of_bytes(int fd, int at, int n)
 {
     struct flock l = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = at, .l_len = n};
     struct db_holder h = {.text = "another program"};
-    char name[PROCESS_NAME_SIZE], own[PROCESS_NAME_SIZE];
+    char path[32], name[17];
 
     h.exists = fd >= 0 && fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
-    if (h.exists && l.l_pid > 0 && read_process_name(l.l_pid, name)) {
+    if (!h.exists || l.l_pid <= 0)
+        return h;
+    snprintf(path, sizeof path, "/proc/%d/comm", (int)l.l_pid);
+    FILE *f = fopen(path, "re");
+    if (f != NULL && fscanf(f, "%16[ -~]", name) == 1)
         snprintf(h.text, sizeof h.text, "process %d (%s)", (int)l.l_pid, name);
-        h.is_leat = read_process_name(getpid(), own) && strcmp(own, name) == 0;
-    } else if (h.exists && l.l_pid > 0) {
+    else
         snprintf(h.text, sizeof h.text, "process %d", (int)l.l_pid);
-    }
+    if (f != NULL)
+        (void)fclose(f);
     return h;
+}
+
+static int descriptor_of(sqlite3 *h, const char *path)
+{
+    sqlite3_file *file = NULL;
+
+    return sqlite3_file_control(h, "main", SQLITE_FCNTL_FILE_POINTER, (void *)&file) == SQLITE_OK
+               ? db_descriptor(file, path)
+               : -1;
+}
+
+// SQLite releases the lock together with its own, when the process closes its last connection.
+void db_holder_declare(struct db *reader, const char *path)
+{
+    struct flock l = {
+        .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = OWN_READER_LOCK_AT, .l_len = 1};
+    int fd = descriptor_of(reader->h, path);
+
+    if (fd >= 0)
+        (void)fcntl(fd, F_SETLK, &l);
 }
 
 // Opens a connection, which has no lock yet, and returns its descriptor or -1. Close *h anyway.
 static int open_unlocked(const char *path, sqlite3 **h)
 {
-    sqlite3_file *file = NULL;
-
-    if (sqlite3_open_v2(path, h, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK ||
-        sqlite3_file_control(*h, "main", SQLITE_FCNTL_FILE_POINTER, (void *)&file) != SQLITE_OK)
+    if (sqlite3_open_v2(path, h, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK)
         return -1;
     (void)sqlite3_db_config(*h, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-    return db_descriptor(file, path);
+    return descriptor_of(*h, path);
 }
 
 struct db_holder db_holder_of_file(const char *path)
 {
     sqlite3 *h = NULL;
-    struct db_holder holder =
-        holder_of_bytes(open_unlocked(path, &h), CONNECTION_LOCK_AT, CONNECTION_LOCKS);
+    int fd = open_unlocked(path, &h);
+    struct db_holder holder = holder_of_bytes(fd, CONNECTION_LOCK_AT, CONNECTION_LOCKS);
 
+    holder.is_leat = holder_of_bytes(fd, OWN_READER_LOCK_AT, 1).exists;
     (void)sqlite3_close(h);
     return holder;
 }
@@ -134,13 +143,19 @@ static bool is_only_descriptor(int fd)
 // Replaces the contents by an empty database, and truncates the files. Returns SQLite's code.
 static int reset_database(sqlite3 *h)
 {
-    // This read keeps the database in WAL mode. A damaged one is reset like any other.
-    (void)sqlite3_exec(h, "SELECT 1 FROM sqlite_schema", NULL, NULL, NULL);
+    sqlite3_stmt *schema = NULL;
+
+    // This read keeps the database in WAL mode. A damaged one is reset like any other, but an empty
+    // one is not, since each attempt would add a frame to a WAL that a reader holds.
+    (void)sqlite3_prepare_v2(h, "SELECT 1 FROM sqlite_schema", -1, &schema, NULL);
+    bool is_empty = schema != NULL && sqlite3_step(schema) == SQLITE_DONE;
+    (void)sqlite3_finalize(schema);
     // The capture of a replicated file has the checkpoint lock until it has stopped reading pages.
     if (sqlite3_wal_checkpoint_v2(h, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL) == SQLITE_BUSY)
         return SQLITE_BUSY;
     (void)sqlite3_db_config(h, SQLITE_DBCONFIG_RESET_DATABASE, 1, NULL);
-    int rc = sqlite3_exec(h, "PRAGMA temp_store=MEMORY; VACUUM", NULL, NULL, NULL);
+    int rc = is_empty ? SQLITE_OK
+                      : sqlite3_exec(h, "PRAGMA temp_store=MEMORY; VACUUM", NULL, NULL, NULL);
     (void)sqlite3_db_config(h, SQLITE_DBCONFIG_RESET_DATABASE, 0, NULL);
     return rc != SQLITE_OK
                ? rc

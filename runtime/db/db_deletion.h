@@ -17,16 +17,20 @@
 
 #include "runtime/base/err.h"
 
+struct db;
+
 // The name of a pending database, for FNM_EXTMATCH. Backups leave out names that end in ".tmp".
 #define DB_DELETION_PENDING "+([0-9]).deleted.+([0-9]).tmp"
 
 // Another process that has an SQLite lock on a database.
 struct db_holder {
     bool exists;
-    bool is_leat;  // it has the name of this process, as `leat backup` has
+    bool is_leat;  // another leat process, such as `leat backup`, reads the file
     char text[48]; // "process 4711 (datasette)", or as much of that as the system tells
 };
 
+// Marks this process as leat, for as long as it has the reader's database open.
+void db_holder_declare(struct db *reader, const char *path);
 // Finds a process that has the database open and has read from it.
 struct db_holder db_holder_of_file(const char *path);
 // Finds a process with a transaction on a database that this process has open too.

@@ -280,7 +280,7 @@ static int adopt_entry(struct directory_copy *c, const struct entry *entry, stru
 int directory_copy_open(struct fs *fs, const char *directory, struct directory_copy **out,
                         struct err *e)
 {
-    static const enum entry_kind order[] = {ENTRY_VERSIONS, ENTRY_LINK, ENTRY_STANDBY,
+    static const enum entry_kind order[] = {ENTRY_LINK, ENTRY_VERSIONS, ENTRY_STANDBY,
                                             ENTRY_DATABASE, ENTRY_WAL};
     struct directory_copy *c = heap_zalloc(sizeof *c);
     struct listing l;

@@ -13,6 +13,7 @@
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/path_resolve.h"
 #include "runtime/client/kafka/property_names.h"
+#include "runtime/datadir/layout.h"
 #include "runtime/io/landlock.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/job_confinement.h"
@@ -117,8 +118,7 @@ static void allow_settings(struct allowed *a, const struct serve_settings *s)
     const struct server_config *c = &s->config;
     const struct kafka_access *cluster = &s->cluster.access;
 
-    ARRAY_PUSH(a->paths, a->n, a->cap,
-               ((struct landlock_path){c->data_dir, .writable = true, .has_links = true}));
+    allow(a, c->data_dir, true);
     allow(a, getenv("SQLITE_TMPDIR"), true);
     if (c->ready_file != NULL)
         allow(a, path_directory(a->arena, c->ready_file), true);
@@ -189,12 +189,15 @@ static void allow_jobs(struct allowed *a, const struct serve_settings *s)
 static int confine(struct serve_settings *s, struct err *e)
 {
     struct allowed a = {.arena = &s->arena};
-    const char *data = s->config.data_dir;
+    const char *data = s->config.data_dir, *jobs = arena_printf(&s->arena, PATH_JOBS, data);
 
     if (mkdir(data, 0755) != 0 && errno != EEXIST)
         return err_errno(e, errno, "cannot create the data directory %s", data);
+    if (mkdir(jobs, 0755) != 0 && errno != EEXIST) // a rule needs its directory
+        return err_errno(e, errno, "cannot create %s", jobs);
     if (setenv("SQLITE_TMPDIR", path_resolve(&s->arena, data), 0) != 0)
         return err_errno(e, errno, "cannot set SQLITE_TMPDIR");
+    ARRAY_PUSH(a.paths, a.n, a.cap, ((struct landlock_path){jobs, .has_links = true}));
     allow_system(&a);
     allow_settings(&a, s);
     allow_jobs(&a, s);

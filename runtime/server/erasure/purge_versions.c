@@ -87,11 +87,10 @@ static void note_holder(struct versions *v, int version)
     const char *path = arena_printf(&v->arena, PATH_JOB_FILE, data_dir,
                                     hosted_job_instance(v->purge->job), version, "db");
     struct db_holder holder = db_holder_of_file(path);
-    const char *advice = arena_printf(
-        &v->arena,
-        "It is open in %s, whose queries fail once the purge has emptied it. Restart that program "
-        "with " DB_CURRENT_LINK ", which also clears its memory.",
-        holder.text);
+    const char *advice = arena_printf(&v->arena,
+                                      "It is open in %s, which may still have its rows. Restart "
+                                      "that program with " DB_CURRENT_LINK ".",
+                                      holder.text);
 
     if (holder.exists)
         purge_note(v->purge,

@@ -8,6 +8,7 @@ import ctypes
 import json
 import os
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -20,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support import runner
 from tests.support.cluster import Cluster
 from tests.support.erasure import purge
-from tests.support.server import ROOT, Result, Server, leat, until
+from tests.support.server import ROOT, Result, Server, binary, leat, until
 
 LANDLOCK_CREATE_RULESET = 444
 HAS_LANDLOCK = ctypes.CDLL(None).syscall(LANDLOCK_CREATE_RULESET, None, 0, 1) > 0
@@ -177,6 +178,31 @@ class Link(Case):
         run(server, "restore", str(vault))
         self.assertEqual((target(server), read(link(server))), ("2.db", ["a"]))
 
+    def test_a_backup_follows_links_only_to_the_users_directories(self) -> None:
+        server = self.start()
+        server.terminate()
+        job, moved = link(server).parent, Path(server.folder, "other-disk")
+        job.symlink_to(job.rename(moved))
+        vault = Path(server.folder, "vault")
+        run(server, "backup", str(vault))
+        self.assertIn("people/1.db", "".join(p.read_text() for p in vault.glob("backups/*")))
+        (job / "notes").symlink_to(server.file("notes", "not the server's"))
+        self.assertIn("people/notes is a symbolic link",
+                      run(server, "backup", str(vault), code=1).err)
+        (job / "notes").unlink()
+        if os.geteuid() == 0:
+            os.lchown(job, 12345, 12345)
+            self.assertIn("people is a symbolic link",
+                          run(server, "backup", str(vault), code=1).err)
+
+    def test_a_directory_without_versions_has_none(self) -> None:
+        server = self.start()
+        server.terminate()
+        link(server).with_name("versions").unlink()
+        server.args.pop()
+        server.start()
+        until("the link is gone", lambda: not os.path.lexists(link(server)))
+
     def test_a_retired_job_has_none(self) -> None:
         server = self.start()
         run(server, "retire", "people")
@@ -209,6 +235,28 @@ class OpenFiles(Case):
         self.assertIn(THIS_PROCESS, server.get("/status").body)
         db.close()
         until(server.trace, lambda: "old-version-open" not in server.get("/status").body)
+
+    def test_a_running_backup_causes_no_warning_and_keeps_a_deleted_version(self) -> None:
+        server = self.start(settings="landlock = true" if HAS_LANDLOCK else "")
+        vault, restored = f"{server.folder}/vault", f"{server.folder}/restored"
+        backup = subprocess.Popen([binary(), "backup", vault, "--data", server.data],
+                                  env={**os.environ, "LEAT_FAIL": "backup_held=stop"},
+                                  stdout=subprocess.DEVNULL)
+        self.addCleanup(backup.wait)
+        self.addCleanup(backup.kill)
+        os.waitpid(backup.pid, os.WUNTRACED)
+        switch(server, 2)
+        self.keep_open(server)
+        switch(server, 3)
+        # The warning names the oldest version that a program has open.
+        until(server.trace, lambda: "old-version-open" in server.get("/status").body)
+        self.assertIn("2.db open", server.get("/status").body)
+        switch(server, 4, 'rebuild = { keep = "0s" }')
+        until("1.db is deleted", lambda: "deleted the database of version 1" in server.trace())
+        backup.send_signal(signal.SIGCONT)
+        self.assertEqual(backup.wait(), 0)
+        leat("restore", vault, "--data", restored)
+        self.assertEqual(read(Path(restored, "jobs/people/current.db")), ["a"])
 
     def purge_beside_a_program(self, fail: str) -> tuple[sqlite3.Connection, Any]:
         server = self.start(fail=fail)
@@ -244,9 +292,12 @@ class OpenFiles(Case):
         waits("holds the write-ahead log")
         new.execute("commit")
         waits("can still read the deleted database")
+        wal, = link(server).parent.glob("*.deleted.*-wal")
+        size = wal.stat().st_size
         server.kill()
         server.start()
         waits("can still read the deleted database")
+        self.assertEqual(wal.stat().st_size, size)  # the attempts write nothing
         run(server, "backup", f"{server.folder}/vault")
         self.assertEqual(ids(old), ["a"])
         old.execute("commit")
@@ -284,23 +335,19 @@ class Writers(Case):
         server.produce("in", {"id": record})
         return str(server.wait_job("people", lambda job: job["state"] == "stopped")["why"])
 
-    def test_a_program_with_its_own_tables_is_told_about_backups(self) -> None:
+    def test_the_message_names_backups_and_a_reload_continues(self) -> None:
         server = self.start()
         count = "insert into _litestream_seq values (1, 1) on conflict do update set seq = seq + 1"
         create = """create table _litestream_seq (id integer primary key, seq integer);
                     create table _litestream_lock (id integer);"""
         for script, record in (create + count, "b"), (count, "c"):
             why = self.write(server, script, record)
-            for words in "its table _litestream_lock", "`leat backup`", "`leat reload`":
+            for words in "Litestream", "`leat backup`", "`leat reload`":
                 self.assertIn(words, why)
             run(server, "reload", "people")
             until(server.trace, lambda r=record: r in read(link(server)))
         switch(server, 2)
         self.assertEqual(read(link(server)), ["a", "b", "c"])
-
-    def test_the_jobs_own_tables_are_not_taken_for_another_programs(self) -> None:
-        why = self.write(self.start(), "analyze; delete from t", "b")
-        self.assertIn("its rows may no longer match the input", why)
 
 
 class Replicated(Case):

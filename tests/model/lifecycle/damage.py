@@ -73,8 +73,10 @@ def damage(path: Path, old: Path, how: str, rng: random.Random) -> str:
         remove(path)
     elif how == "stale":
         remove(path)
-        if old.exists():
-            (shutil.copytree if old.is_dir() else shutil.copy2)(old, path)
+        if old.is_dir():
+            shutil.copytree(old, path, symlinks=True)
+        elif old.exists():
+            shutil.copy2(old, path)
     elif how == "flipped":
         for file in files:
             flip_bit(file, rng)
@@ -111,7 +113,7 @@ class Damage(RestartAll):
         if self.how == "stale":
             shutil.rmtree(self.old, ignore_errors=True)
             self.machine.pause()
-            shutil.copytree(self.machine.data, self.old)
+            shutil.copytree(self.machine.data, self.old, symlinks=True)
             self.machine.resume()
             life.traffic(4)
             life.check_all()
