@@ -105,7 +105,7 @@ static bool is_state_log(struct backup_snapshot *s, const char *path)
 }
 
 // Describes `path`, with a mode of 0 if it does not exist. A confined server can create symbolic
-// links below the top level, so these are followed only to a directory that is no more privileged.
+// links below the top level, so these are followed only to a target that is no more privileged.
 static int stat_entry(struct backup_snapshot *s, const char *path, struct stat *st, struct err *e)
 {
     const char *full = full_path(s, path);
@@ -116,12 +116,11 @@ static int stat_entry(struct backup_snapshot *s, const char *path, struct stat *
         return errno == ENOENT ? 0 : err_errno(e, errno, "%s", full);
     if (!S_ISLNK(link.st_mode))
         *st = link;
-    else if (strchr(path, '/') != NULL &&
-             (S_ISDIR(st->st_mode) ? link.st_uid != 0 && link.st_uid != st->st_uid
-                                   : kind_of(path) != EXCLUDED))
+    else if (strchr(path, '/') != NULL && link.st_uid != 0 && link.st_uid != st->st_uid &&
+             kind_of(path) != EXCLUDED)
         return err_set(e, LEAT_EINVAL,
-                       "%s is a symbolic link to a file or to another user's directory, which a "
-                       "backup does not follow: remove it, or put its target in its place",
+                       "%s is a symbolic link to another user's file or directory, which a backup "
+                       "does not follow: remove it, or give it its target's owner",
                        full);
     return 0;
 }

@@ -178,7 +178,7 @@ class Link(Case):
         run(server, "restore", str(vault))
         self.assertEqual((target(server), read(link(server))), ("2.db", ["a"]))
 
-    def test_a_backup_follows_links_only_to_the_users_directories(self) -> None:
+    def test_a_backup_follows_no_link_to_another_users_files(self) -> None:
         server = self.start()
         server.terminate()
         job, moved = link(server).parent, Path(server.folder, "other-disk")
@@ -186,11 +186,12 @@ class Link(Case):
         vault = Path(server.folder, "vault")
         run(server, "backup", str(vault))
         self.assertIn("people/1.db", "".join(p.read_text() for p in vault.glob("backups/*")))
-        (job / "notes").symlink_to(server.file("notes", "not the server's"))
-        self.assertIn("people/notes is a symbolic link",
-                      run(server, "backup", str(vault), code=1).err)
-        (job / "notes").unlink()
         if os.geteuid() == 0:
+            (job / "notes").symlink_to(server.file("notes", "not the server's"))
+            os.lchown(job / "notes", 12345, 12345)
+            self.assertIn("people/notes is a symbolic link",
+                          run(server, "backup", str(vault), code=1).err)
+            (job / "notes").unlink()
             os.lchown(job, 12345, 12345)
             self.assertIn("people is a symbolic link",
                           run(server, "backup", str(vault), code=1).err)
