@@ -8,6 +8,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/broker/metadata/metadata_peek.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/engine/class.h"
 #include "runtime/io/file.h"
 #include "runtime/io/fs.h"
 #include "runtime/connect/kafka/cluster_check.h"
@@ -113,10 +114,12 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
         inspect_topic(&i, data_dir, p);
     }
     int rc = jobfile_inputs(before, add_read, &i, NULL);
-    if (rc != 0) { // a database that cannot be read now may have read all that is gone
-        i.read = rc == LEAT_ENOTFOUND ? 0 : i.first;
-        i.read_elsewhere = 0;
+    if (class_is_passing(rc)) {
+        buf_printf(&l->notes, " What the job has read of %s cannot be found out now.\n", i.name);
+        return LOSS_RECORDS;
     }
+    if (rc != 0)
+        i.read = i.read_elsewhere = 0;
     if (s->from_latest) { // a rebuild reads none of the records, whether they are kept or not
         buf_printf(&l->notes, " A rebuild begins at the end of %s (from = \"latest\").\n", i.name);
         return i.read + i.read_elsewhere == 0 ? LOSS_NONE : LOSS_RECORDS;
