@@ -36,7 +36,7 @@ void end_user_redact(struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
         is_harmless = is_harmless || e->code == harmless[i];
     if (!is_harmless || e->tag == ERR_TAG_INVALID_JSON)
-        (void)err_set_tagged(e, e->code, e->tag,
+        (void)err_set_tagged(e, e->code, (enum err_tag)e->tag,
                              "the query has failed; `leat query` shows the reason");
 }
 
