@@ -4,6 +4,8 @@
 // PyJWT has created the keys and the tokens, which are valid from NOT_BEFORE_MS to EXPIRES_MS.
 #include "tests/support/unit.h"
 
+#include <stdio.h>
+
 #include "runtime/auth/jwt_verifier.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
