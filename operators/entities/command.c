@@ -546,8 +546,8 @@ static const struct setting settings[] = {
               "`ctx.user` is then `Jwt:` and the claim `sub`.",
      .example = ENTITY_EXAMPLE("", " allow = \"users\",", ENTITY_EXAMPLE_DECIDE)},
     {SPELLING("claims"), .type = "table<string, string>",
-     .about = "With `allow`: the parameters that come from an end user's token, each with the name "
-              "of its claim. `id` is the entity's id. Other callers pass them as usual.",
+     .about = "With `allow`: the parameters from an end user's token, each with its claim, plus "
+              "`?` if optional. `id` is the entity's id. Other callers pass them as usual.",
      .example = ENTITY_EXAMPLE("", "\n  allow = \"users\", claims = { id = \"sub\" },",
                                ENTITY_EXAMPLE_DECIDE)},
     {SETTING("commands_topic", TEXT, struct plan_commands, commands_topic),

@@ -393,15 +393,66 @@ static bool find_named(const struct value *list, const char *name, struct arena 
     return false;
 }
 
-static void list_differs(struct finding *f, const struct list *l, char sign, const char *name,
-                         const char *text)
+// Describes how end users' access to a query or command changes, or returns NULL if it does not.
+// Each side is an item of the plan's JSON, or MISSING.
+static const char *access_change(const struct value *was, const struct value *is, struct arena *a)
 {
+    bool was_open = json_get_flag(was, "allow", a);
+    struct value params = json_get(is, "params", a), old_params = json_get(was, "params", a), p;
+    struct value claims = json_get(is, "claims", a), old_claims = json_get(was, "claims", a);
+    const char *chosen = "", *last = NULL, *filled = "";
+    struct value_iter it;
+
+    if (!json_get_flag(is, "allow", a))
+        return was_open ? "can no longer run it" : NULL;
+    value_iter_init(&it, &params, a);
+    while (value_iter_next(&it, &(struct bytes){0}, &p, NULL) == 1) {
+        const char *name = json_get_text(&p, "name", "", a);
+        const char *claim = json_get_text(&claims, name, "", a);
+        const char *old = json_get_text(&old_claims, name, "", a);
+
+        if (!claim[0] && (!was_open || old[0] || !find_named(&old_params, name, a, &p))) {
+            if (last != NULL)
+                chosen = arena_printf(a, "%s%s%s", chosen, chosen[0] ? ", " : "", last);
+            last = name;
+        } else if (was_open && strcmp(claim, old) != 0) {
+            filled = arena_printf(a, "%s, and now get %s from claim \"%s\"", filled, name, claim);
+        }
+    }
+    if (last == NULL)
+        return !was_open ? "can now run it" : filled[0] ? filled + strlen(", and ") : NULL;
+    return arena_printf(a, "can now %schoose %s%s%s%s", was_open ? "" : "run it, and ", chosen,
+                        chosen[0] ? " and " : "", last, filled);
+}
+
+// Returns the line for a change of access, or NULL. It also says what else has become of a query.
+// A command is listed only while it is open, and its other changes are those of an operator.
+static const char *access_line(const struct list *l, const char *name, const struct value *was,
+                               const struct value *is, struct arena *a)
+{
+    const char *change = access_change(was, is, a), *event = "";
+    const char *what = strcmp(l->member, "queries") == 0 ? "query" : "command";
+
+    if (change == NULL)
+        return NULL;
+    if (!bytes_eq(json_get_bytes(was, "sql", a), json_get_bytes(is, "sql", a)))
+        event = value_is_nil(was) ? " is new" : value_is_nil(is) ? " is removed" : " has changed";
+    return arena_printf(a, "%s %s%s: end users %s", what, name, event, change);
+}
+
+static void list_differs(struct finding *f, const struct list *l, const char *name,
+                         const char *text, const struct value *was, const struct value *is)
+{
+    char sign = value_is_nil(was) ? '+' : value_is_nil(is) ? '-' : '~';
+    const char *access = access_line(l, name, was, is, f->arena);
+
     finding_add(f, &(struct difference){.class = UPGRADE_IN_PLACE,
                                         .sign = sign,
                                         .what = l->what,
                                         .name = name,
                                         .text = text,
-                                        .why = ""});
+                                        .access = access,
+                                        .why = access != NULL ? access : ""});
 }
 
 static void find_list(struct finding *f, const struct list *l)
@@ -418,18 +469,18 @@ static void find_list(struct finding *f, const struct list *l)
         if (name == NULL)
             continue;
         if (!find_named(&was, name, f->arena, &old)) {
-            list_differs(f, l, '+', name, "is new");
+            list_differs(f, l, name, "is new", &VALUE_OF_MISSING, &item);
             continue;
         }
         text = settings_text(f->arena, NULL, &old, &item, SETTINGS_MEANING);
         if (text[0])
-            list_differs(f, l, '~', name, text);
+            list_differs(f, l, name, text, &old, &item);
     }
     value_iter_init(&it, &was, f->arena);
     while (value_iter_next(&it, &none, &item, NULL) == 1) {
         name = json_get_text(&item, "name", NULL, f->arena);
         if (name != NULL && !find_named(&is, name, f->arena, &old))
-            list_differs(f, l, '-', name, "is gone");
+            list_differs(f, l, name, "is gone", &item, &VALUE_OF_MISSING);
     }
 }
 
@@ -442,7 +493,8 @@ static void find_settings(struct finding *f)
                      is = json_get(&f->is->whole, members[i], f->arena);
         const char *text = settings_text(f->arena, NULL, &was, &is, SETTINGS_MEANING);
         if (text[0] && !value_is_nil(&was))
-            list_differs(f, &(struct list){members[i], "job"}, '~', members[i], text);
+            list_differs(f, &(struct list){members[i], "job"}, members[i], text, &was,
+                         &is);
     }
 }
 

@@ -59,6 +59,7 @@ struct difference {
     bool lacks_expired; // the retention is longer, and what has already expired stays missing
     bool is_warning;    // under RULE_CHANGE_CHECKS it would have a higher class
     enum difference_scope scope;
+    const char *access; // what end users can now do, as in "query q: end users can…"; may be NULL
     // The words of a refusal (change_refusal.h). Each may be NULL.
     const char *subject;    // the author's name for an operator, in place of `what` and `name`
     const char *short_text; // `text` with only the first setting that differs

@@ -164,7 +164,7 @@ void reply_build(struct request *r)
     if (a->tagged && r->stream == NULL) {
         bool has_next = find_header(a, "Link") != NULL; // a cached page must not keep an old link
         // A browser may offer the tag that it has cached for its previous user.
-        bool may_match = find_header(a, "ETag") == NULL || r->call.n_claims == 0;
+        bool may_match = find_header(a, "ETag") == NULL || !r->call.uses_claims;
 
         if (find_header(a, "ETag") == NULL)
             http_answer_header(a, "ETag", "\"%016" PRIx64 "%016" PRIx64 "\"",

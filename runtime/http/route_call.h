@@ -111,6 +111,7 @@ struct http_call {
     struct bytes names[HTTP_ARGS_MAX], texts[HTTP_ARGS_MAX];
     size_t n_args;
     size_t n_claims;           // how many of the last arguments an end user's claims have filled
+    bool uses_claims;          // the result depends on an end user's claims, even missing ones
     struct bytes min_position; // the offsets that the job must have consumed first; may be empty
     int shard, n_shards;       // the job's shard that is meant, or HTTP_ALL_SHARDS; else 0 of 1
     bool partial;              // ?partial=1: shards that do not respond may be left out

@@ -380,7 +380,7 @@ static const struct setting query_settings[] = {
      .example = "query \"sum\" { allow = \"users\", sql = \"select sum(amount) from totals\" }"},
     {SETTING("claims", VALUE, struct plan_query, access.claims), .type = "table<string, string>",
      .about = "With `allow`: the parameters that come from an end user's token, each with the name "
-              "of its claim. Other callers pass them as usual.",
+              "of its claim, plus `?` if it is optional. Other callers pass them as usual.",
      .example = "query \"mine\" { allow = \"users\", claims = { me = \"sub\" },\n"
                 "  params = { me = \"text = ann\" },\n"
                 "  sql = \"select * from totals where customer = :me\" }"},

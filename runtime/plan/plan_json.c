@@ -85,6 +85,15 @@ static void open_commands_json(const struct plan_commands *all, struct buf *out)
         json_put_open(out, NULL, '{');
         json_put_text(out, "name", c->name);
         plan_access_json(&c->access, out);
+        json_put_open(out, "params", '[');
+        if (c->params.type == NULL || type_field(c->params.type, BYTES_LIT("id")) == NULL)
+            json_put_raw(out, NULL, BYTES_LIT("{\"name\":\"id\"}"));
+        for (size_t i = 0; c->params.type != NULL && i < c->params.type->n_fields; i++) {
+            json_put_open(out, NULL, '{');
+            json_put_bytes(out, "name", c->params.type->fields[i].name);
+            json_put_close(out, '}');
+        }
+        json_put_close(out, ']');
         json_put_close(out, '}');
     }
     json_put_close(out, ']');

@@ -326,22 +326,28 @@ local function json_columns(line, names)
   return list
 end
 
--- Checks the options `allow` and `claims`. `known` lists the parameters. Returns the claims, or nil
--- if there are none.
-local function user_claims(line, word, o, known)
+-- Checks the options `allow` and `claims`. `known` lists the parameters, and `optional` is the set
+-- of those that may be absent. Returns the claims, or nil if there are none.
+local function user_claims(line, word, o, known, optional)
   if o.allow ~= nil and o.allow ~= "users" then
-    fail(line, 'in %s: allow can only be "users", not "%s"', word, o.allow)
+    fail(line, 'in %s: allow can only be "users", not "%s". To admit one role, write ' ..
+        'allow = "users", claims = { role = "role" }, and test the parameter role in %s', word,
+        o.allow, word == "query" and "the SQL" or "decide")
   end
   local is_known, claims = {}, nil
   for _, name in ipairs(known) do is_known[name] = true end
   for name, claim in pairs(o.claims or {}) do
-    if type(name) ~= "string" or type(claim) ~= "string" or claim == "" then
+    if type(name) ~= "string" or type(claim) ~= "string" or claim:match "^%??$" then
       fail(line, 'in %s: claims names a claim for each parameter, as in { me = "sub" }', word)
     elseif not is_known[name] then
       fail(line, "in %s: claims fills %s, which is not declared in params%s", word, name,
           host.suggest(name, known))
     elseif not o.allow then
       fail(line, 'in %s: claims apply only to end users, so add allow = "users"', word)
+    elseif claim:match "%?$" and not optional[name] then
+      fail(line, 'in %s: the claim "%s" may be missing, but the parameter %s is required: %s', word,
+          claim, name, word == "command" and name == "id" and 'remove the "?"'
+              or 'give it a default, or a type such as "text?"')
     end
     claims = claims or {}
     claims[name] = claim
@@ -371,7 +377,16 @@ function words.query(name, ...)
     for k, spec in pairs(own_option(line, "query", o, "params", "table") or {}) do
       q.params[#q.params + 1] = query_param(line, tostring(k), spec)
     end
-    q.claims = user_claims(line, "query", o, keys(o.params or {}))
+    local optional = {}
+    for _, p in ipairs(q.params) do
+      optional[p.name] = p.nullable or p.fallback ~= nil
+      -- A json parameter would quote the claim's JSON as one string, which matches no role.
+      if p.type == "json" and (o.claims or {})[p.name] then
+        fail(line, 'in query: a claim fills %s, so declare it as "text", not "json": a list ' ..
+            "then arrives as JSON, for json_each(:%s)", p.name, p.name)
+      end
+    end
+    q.claims = user_claims(line, "query", o, keys(o.params or {}), optional)
     plan.queries[#plan.queries + 1] = q
   end, ...)
 end

@@ -172,9 +172,14 @@ do
     local params, defaults = params_type(line, name, o.params)
     local c = { name = name, entity = d.name, path = o.path, create = o.create, line = line,
                 params = params, defaults = defaults, decide = host.fn(o.decide) }
-    local known = { "id" }
-    for _, field in ipairs(params and params.fields or {}) do known[#known + 1] = field.name end
-    c.allow, c.claims = o.allow, user_claims(line, "command", o, known)
+    local known, optional = { "id" }, {}
+    for _, field in ipairs(params and params.fields or {}) do
+      known[#known + 1] = field.name
+      optional[field.name] = (field.type.kind or ""):match "%?$"
+          or (defaults or {})[field.name] ~= nil
+    end
+    optional.id = false
+    c.allow, c.claims = o.allow, user_claims(line, "command", o, known, optional)
     if c.path then check_path(line, c) end
     for _, other in ipairs(commands) do
       if other.name == name then

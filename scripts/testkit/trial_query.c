@@ -76,9 +76,12 @@ int test_add_claims(struct testing *t, const struct plan_query *q, const struct 
     struct claim_param *p;
     int rc = query_claim_params(q, claims, &t->arena, &p, e);
 
-    for (size_t i = 0; rc == 0 && i < value_count(&q->access.claims); i++)
-        if (params_add(given, p[i].name, value_text(p[i].text), &t->arena, e) != 0)
+    for (size_t i = 0; rc == 0 && i < value_count(&q->access.claims); i++) {
+        struct value v = bytes_is_null(p[i].text) ? VALUE_OF_MISSING : value_text(p[i].text);
+
+        if (params_add(given, p[i].name, v, &t->arena, e) != 0)
             rc = err_set(e, LEAT_EINVAL, CLAIM_GIVEN_FORMAT, BYTES_FMT(p[i].name));
+    }
     return rc;
 }
 

@@ -41,6 +41,15 @@ query "count" {{ allow = "users", one = true, sql = "select count(*) as n from n
 query "roles" {{ allow = "users", params = {{ roles = "text?", level = "integer = 0" }},
   claims = {{ roles = "https://app.example/roles", level = "level" }},
   sql = "select value as role, :level as level from json_each(:roles)" }}
+query "role" {{ allow = "users", one = true, etag = "version",
+  params = {{ role = "text = customer", roles = "text?" }},
+  claims = {{ role = "role?", roles = "realm_access.roles?" }},
+  sql = [[ select :role as role, count(*) as n, 1 as version
+    from json_each(:roles) where value = 'agent' ]] }}
+note:command "role" {{ create = true, path = "/roles", allow = "users",
+  params = {{ role = "text = customer", roles = "json?" }},
+  claims = {{ role = "role?", roles = "realm_access.roles?" }},
+  decide = function(c, s, ctx) ctx:reject("seen", c.role .. " " .. (c.roles or {{ "-" }})[1]) end }}
 query "broken" {{ allow = "users", sql = "select json_extract('{{}}', body) as x from notes" }}
 query "everything" {{ path = "/everything", sql = "select * from notes" }}
 """
@@ -51,6 +60,9 @@ query "merged" {{ {MINE}, sql = "select * from t",
   merge = "select body from rows where owner = :me order by id" }}
 query "first" {{ allow = "users", sql = "select id from t",
   merge = "select id from rows order by id limit 1" }}
+query "role" {{ allow = "users", params = {{ role = "text?" }}, claims = {{ role = "role?" }},
+  sql = "select distinct :role as role from t",
+  merge = "select role, :role as merged from rows" }}
 query "everything" {{ sql = "select * from t", merge = "select * from rows" }}
 """
 # A job with `allow` that auth.jwt.jobs does not list.

@@ -46,7 +46,7 @@ void end_user_redact(struct err *e)
 // it, and uses it in the merge, so its version of the query must have chosen the same claim.
 static bool check_part_param(struct http_call *c, struct bytes given, struct bytes text)
 {
-    if (bytes_is_null(given) || !bytes_eq(given, text))
+    if (bytes_is_null(given) != bytes_is_null(text) || !bytes_eq(given, text))
         http_answer_problem(&c->answer, 503, "shard", "the query is being changed: try again");
     return !c->answer.problem;
 }
@@ -63,7 +63,7 @@ static bool add_claim_param(struct http_call *c, const struct claim_param *p)
         http_answer_problem(&c->answer, 400, "parameter", CLAIM_GIVEN_FORMAT, BYTES_FMT(p->name));
     } else if (c->n_args == HTTP_ARGS_MAX) {
         http_answer_problem(&c->answer, 400, "parameter", "the request has too many parameters");
-    } else {
+    } else if (!bytes_is_null(p->text)) {
         c->names[c->n_args] = p->name;
         c->texts[c->n_args++] = p->text;
         c->n_claims++;
@@ -89,6 +89,7 @@ bool end_user_bind_query(struct http_call *c, const struct plan_query *q)
         return true;
     c->n_args -= c->n_claims;
     c->n_claims = 0;
+    c->uses_claims = value_count(&q->access.claims) > 0;
     if (q->access.allow == NULL) {
         end_user_refuse(c);
         return false;

@@ -440,7 +440,9 @@ static void describe_others(struct deciding *d)
         const char *subject =
             x->subject != NULL ? x->subject : arena_printf(&d->arena, "%s %s", x->what, x->name);
 
-        if (is_in_place && deletes_more(all, x)) {
+        if (x->access != NULL) {
+            buf_printf(&d->out->effects, "%s\n", x->access);
+        } else if (is_in_place && deletes_more(all, x)) {
             buf_printf(&d->out->effects, "%s is removed\n", x->deleted);
         } else if (is_in_place && x->new_column != NULL) {
             buf_printf(&d->out->effects,

@@ -31,13 +31,33 @@ static struct value_iter claims_of(const struct plan_access *x, struct arena *a)
     return it;
 }
 
-// A claim is required even for an optional parameter, whose absence may select everybody's rows.
-// Some providers send an empty string instead, which all users without an email would then share.
+// Finds the field with this name, or else a nested one. Any of the dots may be a part of a field's
+// name, and the longest name goes first. Returns MISSING if there is none.
+static struct value find_claim(const struct value *object, struct bytes name, struct arena *a)
+{
+    struct value v, inner;
+
+    if (!value_is_object(object) || value_member(object, name, a, &v, NULL) != 0)
+        return VALUE_OF_MISSING;
+    for (size_t i = name.n; v.type == VALUE_MISSING && i-- > 0;)
+        if (name.p[i] == '.' && value_member(object, bytes_of(name.p, i), a, &inner, NULL) == 0)
+            v = find_claim(&inner, bytes_of(name.p + i + 1, name.n - i - 1), a);
+    return v;
+}
+
+// Gives MISSING if the token lacks a claim whose name ends in "?". Any other is required even for
+// an optional parameter, whose absence may select everybody's rows. An empty string counts as
+// missing, since all users without an email would otherwise share it.
 static int read_claim(const struct value *claims, struct bytes name, struct arena *a,
                       struct value *out, struct err *e)
 {
-    if (value_member(claims, name, a, out, NULL) != 0 || value_is_nil(out) ||
-        (out->type == VALUE_TEXT && out->s.n == 0))
+    bool is_optional = name.n > 0 && name.p[name.n - 1] == '?';
+
+    name.n -= is_optional;
+    *out = find_claim(claims, name, a);
+    if (value_is_nil(out) || (out->type == VALUE_TEXT && out->s.n == 0))
+        *out = VALUE_OF_MISSING;
+    if (out->type == VALUE_MISSING && !is_optional)
         return err_set_tagged(e, LEAT_EINVAL, ERR_TAG_DENIED,
                               "the user's token lacks the claim %.*s", BYTES_FMT(name));
     if (out->type == VALUE_TEXT &&
@@ -58,7 +78,7 @@ int query_claim_params(const struct plan_query *q, const struct value *claims, s
                        struct claim_param **out, struct err *e)
 {
     struct value_iter it = claims_of(&q->access, a);
-    struct claim_param *p = arena_alloc(a, (value_count(&q->access.claims) + 1) * sizeof *p);
+    struct claim_param *p = arena_zalloc(a, (value_count(&q->access.claims) + 1) * sizeof *p);
     struct bytes claim;
     int rc = q->access.allow != NULL ? 0 : refuse_closed("query", q->name, e);
 
@@ -67,9 +87,9 @@ int query_claim_params(const struct plan_query *q, const struct value *claims, s
         struct value v;
 
         rc = read_claim(claims, claim, a, &v, e);
-        if (rc == 0 && v.type != VALUE_TEXT)
+        if (rc == 0 && v.type != VALUE_TEXT && v.type != VALUE_MISSING)
             rc = value_write_json(&v, &json, e);
-        if (rc == 0)
+        if (rc == 0 && v.type != VALUE_MISSING)
             p->text = arena_copy(a, v.type == VALUE_TEXT ? v.s : buf_bytes(&json));
         p->name = arena_copy(a, p->name); // the plan may be freed before the request ends
         buf_deinit(&json);
@@ -128,7 +148,7 @@ int command_add_claims(struct entity_command *c, const struct value *claims, str
         bool is_in_path = bytes_eq_str(param, "id") && !bytes_is_null(c->id);
         rc = is_in_path ? LEAT_EEXISTS : params_add(&c->params, arena_copy(a, param), v, a, e);
         if (rc == LEAT_EEXISTS)
-            return err_set(e, LEAT_EINVAL, CLAIM_GIVEN_FORMAT, BYTES_FMT(param));
+            return err_set(e, LEAT_ESCHEMA, CLAIM_GIVEN_FORMAT, BYTES_FMT(param));
     }
     return rc;
 }

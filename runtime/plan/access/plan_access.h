@@ -4,8 +4,8 @@
 // of an end user's token become ordinary parameters, so nothing that runs a query or decides a
 // command knows about tokens. HTTP and `leat test` share these rules. No I/O.
 //
-// `claims` is the payload of a verified token. A function that takes it fails with LEAT_EINVAL. The
-// tag is then ERR_TAG_DENIED, unless the request has given a parameter that a claim fills.
+// `claims` is the payload of a verified token. A function that takes it fails with LEAT_EINVAL and
+// ERR_TAG_DENIED, or with LEAT_ESCHEMA if a command has given a parameter that a claim fills.
 #ifndef LEAT_PLAN_PLAN_ACCESS_H
 #define LEAT_PLAN_PLAN_ACCESS_H
 
@@ -14,7 +14,8 @@
 #define END_USER_PREFIX "Jwt:" // with the claim `sub` after it, the name of an end user
 #define CLAIM_GIVEN_FORMAT "parameter %.*s comes from the user's token: omit it from the request"
 
-// A parameter of a query, with the text that a client would send.
+// A parameter of a query, with the text that a client would send. The text is BYTES_NULL if
+// the token lacks an optional claim, and the request must then still not give the parameter.
 struct claim_param {
     struct bytes name, text;
 };

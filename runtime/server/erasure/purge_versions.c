@@ -69,7 +69,7 @@ static const char *describe_restart(struct versions *v)
 
 static const char *describe_kept(struct versions *v, int version)
 {
-    const char *lost = "A rollback to this version is no longer possible";
+    const char *lost = "A rollback can no longer use this version's database";
     int64_t rows = 0;
 
     // A damaged database is deleted like any other.

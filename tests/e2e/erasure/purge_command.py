@@ -123,6 +123,19 @@ class Scope(Case):
         leat("switch", "people", "--data", s.data)
         purge(s)
 
+    def test_a_rollback_after_a_purge_deploys_the_earlier_code(self) -> None:
+        code = job_code().replace("version = 1, edition = 4", "edition = 5")
+        s = self.start(code)
+        self.erase("ann")
+        s.file("0.lua", code.replace("spent = e.data.amount }", "spent = 2 * e.data.amount }"))
+        leat("reload", "people", "--data", s.data)
+        s.wait_job("people", lambda job: job["version"] == 2)
+        self.assertIn("can no longer use this version's database",
+                      " ".join(self.leat("--yes").out.split()))
+        leat("rollback", "people", "--data", s.data)
+        s.wait_job("people", lambda job: job["version"] == 3)
+        self.assertEqual(places(s.data, marker("ann")), set())
+
     def erase_after_the_preview(self, fail: str) -> tuple[int, int]:
         s = self.start(fail=fail)
         seen = json.loads(self.leat("--dry-run", "--json").out)["purges"][0]

@@ -25,8 +25,8 @@ from tests.support.two_teams_server import KeptConnection
 
 ANN, BOB = user("ann"), user("bob")
 OPEN_QUERIES = ("notes.mine", "notes.of", "notes.first", "notes.count", "notes.broken",
-                "split.keyed", "split.merged", "split.first")
-OPEN_COMMANDS = ("notes.send.write", "notes.send.claim", "get_command_result")
+                "split.keyed", "split.merged", "split.first", "notes.role", "split.role")
+OPEN_COMMANDS = ("notes.send.write", "notes.send.claim", "notes.send.role", "get_command_result")
 NAMES = {"job": "notes", "topic": "notes.events", "command": "moderate", "entity": "note",
          "id": "bob-1", "me": "bob"}
 LEEWAY_S = 5
@@ -184,6 +184,27 @@ class Queries(Case):
         self.assert_problem(roles("", level=1), 403, "permission", "lacks the claim https:")
         self.assert_problem(roles("a\0b", level=1), 403, "permission", "NUL")
 
+    def test_a_claim_may_be_optional_nested_and_a_list(self):
+        nested = {"realm_access": {"roles": ["agent"]}}
+        for claims, role, n, first in [
+                ({}, "customer", 0, "-"), ({"role": "", "realm_access": 1}, "customer", 0, "-"),
+                ({"role": "boss"} | nested, "boss", 1, "agent"),
+                ({"realm_access.roles": ["guest"]} | nested, "customer", 0, "guest")]:
+            who = user("ann", **claims)
+            self.assertEqual(self.get("/q/notes/role", who).json,
+                             {"role": role, "n": n, "version": 1})
+            self.assertEqual(self.post("/roles", {}, who).json["detail"], f"{role} {first}")
+        for who, role in (ANN, None), (user("ann", role="boss"), "boss"):
+            self.assertEqual(self.get("/q/split/role", who).json,
+                             [{"role": role, "merged": role}] * 2)
+
+    def test_a_missing_claim_is_not_left_to_the_request(self):
+        for path in "/q/notes/role?role=boss", "/q/notes/role?role", "/q/split/role?role=boss":
+            self.assert_problem(self.get(path), 400, "parameter", "comes from the user's token")
+        self.assert_problem(self.post("/roles", {"role": "boss"}), 400, "body", "the user's token")
+        tag = self.get("/q/notes/role", user("bob", role="boss")).headers["ETag"]
+        self.assertEqual(self.get("/q/notes/role", If_None_Match=tag).status, 200)
+
     def test_cursors_and_tags_belong_to_their_user(self):
         page = self.get("/mine?limit=1", BOB)
         after = f"/mine?limit=1&after={page.headers['Leat-Next']}"
@@ -239,9 +260,7 @@ class Changes(Case):
                            ("/notes", '{"body":"x","\\u006fwner":"bob"}'),
                            ("/notes", '{"body":"x","owner":null}'), ("/claims/bob", "{}"),
                            ("/v1/jobs/notes/commands/claim", '{"id":"bob"}')]:
-            response = self.post(path, body, eve)
-            self.assertEqual(response.status, 400, body)
-            self.assertIn("comes from the user's token", response.body)
+            self.assert_problem(self.post(path, body, eve), 400, "body", "from the user's token")
         self.assertEqual(self.post("/notes", {"body": "x" * (1 << 20)}, eve).status, 413)
 
     def test_keys_and_results_belong_to_their_user(self):
@@ -299,18 +318,41 @@ class Changes(Case):
 
         opened = NOTES.replace('"moderate" {', '"moderate" { allow = "users",')
         plan = self.server.leat("plan", self.server.file("notes.lua", opened)).out
-        self.assertIn("end users' access to command moderate is new", plan)
+        self.assertIn("command moderate: end users can now run it, and choose id\n", plan)
         self.deploy(opened)
         self.assertEqual(self.post("/notes/ann-1/moderate", {}).status, 200)
         self.deploy(NOTES)
         self.assert_problem(self.post("/notes/ann-1/moderate", {}), 403, "permission")
+
+    def test_a_plan_says_what_end_users_can_now_do(self):
+        self.addCleanup(self.server.file, "notes.lua", NOTES)
+        for old, new, line in [
+                ('"everything" {', '"everything" { allow = "users",',
+                 "query everything: end users can now run it"),
+                ('"count" { allow = "users",', '"count" {',
+                 "query count: end users can no longer run it"),
+                ('claims = { roles = "https://app.example/roles", level = "level" },', "",
+                 "query roles: end users can now choose level and roles"),
+                ('level = "level"', 'level = "level?"',
+                 'query roles: end users now get level from claim "level?"'),
+                ('"count" {', '"total" {', "query total is new: end users can now run it"),
+                (', claims = { owner = "sub" }', "",
+                 "command write: end users can now choose owner"),
+                ('claims = { id = "sub" },', "", "command claim: end users can now choose id"),
+                ('"/notes", allow = "users",\n  params = { owner = "text", body = "text" }, '
+                 'claims = { owner = "sub" }',
+                 '"/notes", params = { owner = "text", body = "text" }',
+                 "command write: end users can no longer run it")]:
+            plan = self.server.leat("plan", self.server.file("notes.lua", NOTES.replace(old, new)))
+            self.assertIn(line + "\n", plan.out)
 
     def test_the_version_that_serves_decides(self):
         s = self.server
         held = jobs.SPLIT.replace("version = 1", "version = 2")
         held = held.replace('"everything" {', '"everything" { allow = "users",')
         held = held.replace(f'"keyed" {{ {MINE}', '"keyed" { params = { me = "text" }')
-        s.file("split.lua", held)
+        self.assertIn("query everything: end users can now run it",
+                      s.leat("plan", s.file("split.lua", held), code=None).out)
         s.leat("switch", "split", "--hold", code=None)
         s.terminate()
         s.start()  # version 1 still serves, but the file has only version 2
@@ -363,6 +405,9 @@ class Language(unittest.TestCase):
         for options, message in [
                 ('claims = { me = "sub" }', 'add allow = "users"'),
                 ('allow = "all"', 'allow can only be "users"'),
+                ('allow = "agents"', 'claims = { role = "role" }, and test the parameter role in'),
+                ('allow = "users", claims = { me = "sub?" }', "the parameter me is required"),
+                ('allow = "users", claims = { me = "?" }', "names a claim for each parameter"),
                 ("allow = true", "must be a string"),
                 ('allow = "users", claims = { mee = "sub" }', "did you mean 'me'"),
                 ('allow = "users", claims = { "sub" }', "names a claim for each parameter"),
@@ -370,6 +415,11 @@ class Language(unittest.TestCase):
             for code in (query % (json.dumps("select :me"), options),
                          command % (options, "function() end")):
                 self.assertIn(message, self.run_on("check", code, 1))
+        listed = query % (json.dumps("select :me"), 'allow = "users", claims = { me = "roles" }')
+        self.assertIn('declare it as "text"',
+                      self.run_on("check", listed.replace('"text"', '"json"'), 1))
+        no_id = command % ('allow = "users", claims = { id = "sub?" }', "function() end")
+        self.assertIn('remove the "?"', self.run_on("check", no_id, 1))
         unused = query % (json.dumps("select 1"), 'allow = "users", claims = { me = "sub" }')
         self.assertIn("me is declared but not used", self.run_on("check", unused, 1))
 

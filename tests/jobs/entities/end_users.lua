@@ -15,6 +15,17 @@ query "mine" { allow = "users", params = { me = "text" }, claims = { me = "sub" 
   sql = "select * from members where id = :me" }
 query "count" { allow = "users", sql = "select count(*) as n from members" }
 
+local roles = { roles = "realm_access.roles?" }
+query "all" { allow = "users", params = { roles = "text?" }, claims = roles,
+  sql = "select id from members where 'agent' in (select value from json_each(:roles))" }
+member:command "review" { allow = "users", params = { roles = "json?" }, claims = roles,
+  decide = function(c, s, ctx)
+    for _, role in ipairs(c.roles or {}) do
+      if role == "agent" then return end
+    end
+    ctx:reject "not_an_agent"
+  end }
+
 local ann = { claims = { sub = "ann", age = 30 } }
 
 test("claims fill parameters", function(t)
@@ -23,6 +34,16 @@ test("claims fill parameters", function(t)
   t:query("mine", {}, { { id = "ann", age = 30, joined_by = "Jwt:ann" } }, ann)
   t:query("mine", { me = "bob" }, { { age = 41 } })
   t:query("count", {}, { { n = 2 } }, ann)
+end)
+
+test("a claim may be optional, nested and a list", function(t)
+  local agent = { claims = { sub = "cy", realm_access = { roles = { "guest", "agent" } } } }
+  t:command("join", {}, { id = "ann" }, ann)
+  t:query("all", {}, { { id = "ann" } }, agent)
+  t:query("all", {}, {}, ann)
+  t:command("review", { id = "ann" }, { status = 200 }, agent)
+  t:command("review", { id = "ann" }, { status = 409, code = "not_an_agent" }, ann)
+  t:command("review", { id = "ann", roles = { "agent" } }, { status = 400 }, ann)
 end)
 
 test("an end user is refused as by a server", function(t)
