@@ -184,7 +184,8 @@ static void search_node(struct field_search *s, struct plan_node *n)
     fn_facts_of_node(n, find_optional_in_function, s);
     if (n->kind == NODE_MATCH) {
         search_cases(s, n);
-    } else if (plan_node_entity(n) == NULL) { // a command's parameters are declared
+    } else if (plan_node_entity(n) == NULL && n - s->plan->nodes != plan_commands_node(s->plan)) {
+        // The functions of entities get declared parameters and events, and not the record.
         (void)plan_node_exprs(n, search_expr, s);
         plan_node_fns(n, search_body, s);
     }

@@ -123,6 +123,13 @@ class Tests(unittest.TestCase):
                 self.assertEqual(self.run_tests(SOURCE + line, body, code=1), [field])
         self.assertEqual(self.run_tests(CORRECT, body, code=1), [])
 
+    def test_the_parameters_of_a_command_are_no_fields(self) -> None:
+        job = """local note = entity "note" {}
+            note:command "write" { create = true, params = { body = "text" },
+              decide = function(c, s, ctx) ctx:event("Written", { body = c.body }) end }"""
+        body = 't:command("write", { body = "x" }); error "wrong"'
+        self.assertEqual(self.run_tests(job, body, code=1), [])
+
     def test_a_passing_file_needs_a_similar_name_and_no_test_with_the_field(self) -> None:
         job = 'from "in" :select { "amounts", "coupon" } :to "out"'
         without = 'for _ = 1, 30 do t:send("in", { amount = 1 }) end'
