@@ -142,8 +142,8 @@ class Site(ConsoleTest):
     def test_the_code_of_the_guide(self):
         b = self.browser
         guide = self.with_ports((ROOT / "docs/jobs/browser.md").read_text())
-        job, settings, write, watch = re.findall(r"(?ms)^```(?:lua|js)\n(.*?)^```", guide)
-        self.server.file("notes.lua", job)
+        job, settings, write, watch, roles = re.findall(r"(?ms)^```(?:lua|js)\n(.*?)^```", guide)
+        self.server.file("notes.lua", job + roles)
         self.start_leat(self.server.file("leat.lua", settings))
         b.driver.get(self.with_ports("http://127.0.0.1:9000/token?user=ann"))
         token = b.text()
@@ -162,6 +162,9 @@ class Site(ConsoleTest):
         start(write, "read")
         await_shown("read", "Feed the starter.")
         await_shown("live", "Feed the starter.")
+        as_ann = self.server.request("GET", "/q/notes/all", None,
+                                     {"Authorization": f"Bearer {token}"})
+        self.assertEqual(as_ann.json, [])  # her token has no roles
         b.expect_status(404)  # the provider has no icon
 
 
