@@ -56,7 +56,7 @@ struct search_layout {
     const char *sql[SEARCH_STATEMENTS];
     const char *rebuild;    // the statement that indexes the copy of the text again
     const char *add_keys;   // the statement that gives an id to each key of T that has none
-    const char *definition; // a text that changes whenever the index must be built again
+    const char *definition; // a string that changes whenever the index must be built again
 };
 
 enum { STALE_ID, STALE_HAS_ROW, STALE_HAS_ENTRY, STALE_TEXTS }; // the columns of SEARCH_STALE

@@ -86,7 +86,7 @@ static int check_search_call(const struct ddl *d, const struct sql_table_use *ca
 
     if (call->search_text.n == 0)
         return err_set(e, LEAT_EINVAL,
-                       "search() takes a table's name in single quotes and a text, as in "
+                       "search() takes a table's name in single quotes and a string, as in "
                        "search('articles', :q)");
     if (t == NULL && ddl_view(d, call->name) != NULL)
         return err_set(
