@@ -183,7 +183,9 @@ class Local(Case):
         self.deploy(f"shards_do_not_vote{fail}")
         self.save(2)
         self.switch_shard(0)
-        self.until("shard 0 has switched", lambda: self.running() == [2, 1, 1])
+        self.until("shard 0 answers from version 2",
+                   lambda: self.server.get("/q/sums/total?shard=0").headers["Leat-Job"] == "sums@2")
+        self.assertEqual(self.running(), [2, 1, 1])
 
 
 class OneProcess(Anywhere, Local):
