@@ -22,7 +22,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, Self, TypeVar
 
-from tests.support.failover_cluster import is_blocked, is_owned
+from tests.support.failover_cluster import is_blocked, is_opening, is_owned
 from tests.support.raw_kafka import METADATA, Closed, i32, string
 from tests.support.server import Server, await_stop, free_port, leat, until
 
@@ -235,7 +235,8 @@ class Cluster:
             if status.get("nodes", {}).get("in_sync") != len(awake):
                 return None
             jobs = status["jobs"] if owners else []
-            return leader if all(is_owned(job) or is_blocked(job) for job in jobs) else None
+            settled = all(is_blocked(j) or (is_owned(j) and not is_opening(j)) for j in jobs)
+            return leader if settled else None
 
         return self.until("the cluster has settled", find, seconds)
 

@@ -51,6 +51,13 @@ def is_owned(job: Mapping[str, Any]) -> bool:
     return bool(own_copy(job).get("role", "owner") == "owner")
 
 
+def is_opening(job: Mapping[str, Any]) -> bool:
+    """Returns whether an owner has yet to try to open the job. One that has tried in vain has the
+    same `reason`, and only its text differs."""
+    return bool(job.get("reason") == "standby" and job["why"].startswith(
+        ("this process is taking over", "no process owns the job yet", "the job runs on")))
+
+
 def is_blocked(job: Mapping[str, Any]) -> bool:
     """Returns whether the responding process reports a reason that it cannot take the job over."""
     return own_copy(job).get("role") == "stopped" or bool(own_copy(job).get("why"))
@@ -159,7 +166,8 @@ class FailoverCluster:
                 if any(map(is_blocked, copies.values())):
                     continue
                 n_members = 1 if problems & LEAVING else len(copies)
-                if len(owners) != 1 or not self.have_joined(name, n_members):
+                if (len(owners) != 1 or is_opening(copies[owners[0]])
+                        or not self.have_joined(name, n_members)):
                     return None
             return found or [None]
 
