@@ -207,11 +207,14 @@ class OlderFiles(Case):
 class RemovedFiles(Case):
     """The rule is fileless-jobs."""
 
-    def remove_all_files(self, needs_file):
+    def await_markers(self, needs_file):
         for node in self.cluster.nodes:
             marker = Path(node.data, "jobs/sums/needs-file")
             self.until("the node knows whether it needs the file",
                        lambda m=marker: (m.exists() and m.read_text() == NEEDS_FILE) == needs_file)
+
+    def remove_all_files(self, needs_file):
+        self.await_markers(needs_file)
         for node in self.cluster.nodes:
             node.terminate()
             node.args.pop()
@@ -230,7 +233,7 @@ class RemovedFiles(Case):
         self.command(leader, "topics", "delete", "__job_state.sums", "--yes")
         for node in self.cluster.nodes:
             self.until("it is healthy", lambda n=node: n.get("/healthz/jobs").status == 200)
-            self.assertEqual(node.get("/status").json["jobs"], [])
+            self.until("it lists no job", lambda n=node: n.get("/status").json["jobs"] == [])
 
     def test_a_job_of_edition_3_stops_without_its_files(self):
         self.begin(*DETECTING)
@@ -255,6 +258,7 @@ class RemovedFiles(Case):
 
     def test_a_job_of_edition_3_from_leat_deploy_continues(self):
         leader = self.begin(*DETECTING)
+        self.await_markers(needs_file=True)  # or a late one would pass for one that was cleared
         self.command(leader, "deploy", leader.file("sent.lua", with_fee(5)))
         self.assertEqual(self.fee(self.remove_all_files(needs_file=False)), 5)
 

@@ -43,7 +43,7 @@ class Nodes(shard_switch.Anywhere, shard_switch.Case):
         self.expect(1)
         self.save(2)
         with self.querying(1, 2, loses_owner=True):
-            self.command("reload")
+            self.command("reload", code=None)  # the leader may die before it responds
             self.assertEqual(victim.process.wait(60), -signal.SIGKILL)
             self.expect(2)
 

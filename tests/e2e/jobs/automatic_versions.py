@@ -139,7 +139,7 @@ class Commands(Case):
         self.begin()
         self.assertRegex(self.deploy(extra=FINAL % 5, code=4),
                          r"for topic t\.peaks, .*\[switch-pending-lost\]")
-        self.assertIn("--accept", self.problems() or self.until("a problem", self.problems))
+        self.until("the status has the question", lambda: "--accept" in self.problems())
         self.feed()
         self.expect()
         self.restart()
@@ -498,17 +498,18 @@ class Kills(Case):
         for i, point in enumerate(("deploy_decided", "carry_stage", "switch_resting",
                                    "switch_stored", "switch_started")):
             self.restart(f"report,{point}=stop@1")
-            new = dataclasses.replace(self.shop, least=i + 1)
+            old, new = self.shop, dataclasses.replace(self.shop, least=i + 1)
             with subprocess.Popen([binary(), "deploy", self.save(new), "--data", self.one.data],
                                   stdout=subprocess.DEVNULL) as command:
                 self.one.await_failpoint(point)
                 command.kill()
             await_stop(self.one.process)
             self.one.process.send_signal(signal.SIGCONT)
+            # Both may have the same results, and the build may not have begun yet.
+            self.until("the new code runs", lambda o=old, n=new: self.code_that_runs([o, n]) == n)
             self.shop = new
             self.feed(4)
             self.expect()
-            self.assertEqual(self.code_that_runs([new]), new)
 
 
 class KillsOfShards(Kills):

@@ -138,9 +138,13 @@ class OneRelease(Hosting):
 
     def test_views_leave_the_file_only_at_level_3(self):
         def stored():
-            with closing(sqlite3.connect(Path(self.owner().data, "jobs", "j", "1.db"))) as db:
+            uri = f"file:{self.owner().data}/jobs/j/1.db?mode=ro"
+            with closing(sqlite3.connect(uri, uri=True)) as db:
                 return db.execute("select count(*) from sqlite_schema"
                                   " where name in ('days', 'doubled')").fetchone()[0]
+
+        def has_link():
+            return Path(self.owner().data, "jobs", "j", "current.db").is_symlink()
 
         self.create_replicas({"j.lua": ABSENT_VIEWS}, "--hold-level")
         for process in self.processes:
@@ -150,8 +154,7 @@ class OneRelease(Hosting):
         self.broker().produce("events", {"i": 1})
         self.until("the job has the row", lambda: total(self.owner()) == 1)
         self.assertEqual(stored(), 2)
-        link = Path(self.owner().data, "jobs", "j", "current.db")
-        self.assertFalse(link.is_symlink())  # the previous release would replicate it
+        self.assertFalse(has_link())  # the previous release would replicate it
         if "LEAT_BEFORE" in os.environ:
             standby = next(p for p in self.processes if p is not self.owner())
             install(standby, os.environ["LEAT_BEFORE"])
@@ -160,7 +163,7 @@ class OneRelease(Hosting):
             install(standby, binary())
             standby.start()
         self.succeeds(self.processes[0], "nodes", "raise")
-        self.until("the owner has the link", link.is_symlink)
+        self.until("the owner has the link", has_link)
         for process in self.processes:
             process.terminate()
         self.start()
