@@ -129,13 +129,17 @@ static void note_shard(struct following *f, struct api_client *q)
     struct value ended = json_get(&q->root, "abandoned", &q->arena);
     struct value abandoned = json_get(&ended, "rebuild", &q->arena);
     int64_t n_shards = json_get_int(&q->root, "shards", 1, &q->arena);
+    bool is_our_build = json_get_int(&build, "to", 0, &q->arena) == f->version;
+    // `runs` names the new version a moment before it answers queries. The build ends only then.
+    bool is_switching =
+        is_our_build && strcmp(api_client_text(q, &build, "state"), "switched") != 0;
 
     f->n_shards = n_shards > 1 && n_shards <= SHARDS_MAX ? (int)n_shards : 1;
     f->revision = json_get_int(&q->root, "revision", f->revision, &q->arena);
-    if (json_get_int(&q->root, "runs", 0, &q->arena) == f->version && is_ours(f, q, "code")) {
+    if (json_get_int(&q->root, "runs", 0, &q->arena) == f->version && is_ours(f, q, "code") &&
+        !is_switching) {
         note_live(f, q, build);
-    } else if (json_get_int(&build, "to", 0, &q->arena) == f->version &&
-               (is_ours(f, q, "wanted") || is_ours(f, q, "code"))) {
+    } else if (is_our_build && (is_ours(f, q, "wanted") || is_ours(f, q, "code"))) {
         note_build(f, q, build, false);
     } else if (json_get_int(&abandoned, "to", 0, &q->arena) == f->version) {
         note_build(f, q, abandoned, true);

@@ -126,6 +126,19 @@ class Commands(Case):
         self.one.kill()
         self.assertNotEqual(state["wanted"], state["code"])
 
+    @needs_test_build
+    def test_a_recomputation_is_not_live_while_the_old_version_answers(self):
+        self.start(fail="report,switch_stored=sleep")
+        self.begin()
+        words = [binary(), "deploy", self.save(self.shop), "--recompute", "--data", self.one.data]
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as command:
+            try:
+                self.one.await_failpoint("switch_stored")
+                command.stderr.readline()  # it reports its progress, or has ended
+            finally:
+                self.one.kill()
+            self.assertIn(b"cannot follow", b" ".join(command.stderr.read().split()))
+
     def test_only_the_previous_version_is_kept(self):
         self.start()
         self.begin()
