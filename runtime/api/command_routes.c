@@ -134,7 +134,6 @@ static void respond_unknown(struct command_call *x, const char *why)
     http_answer_problem(a, 503, "outcome-unknown",
                         "the command may or may not take effect (%s): " RETRY_ADVICE, why);
     json_put_bytes(&a->body, "key", x->waiter.lookup.key);
-    http_answer_header(a, "Retry-After", "1");
 }
 
 static void respond_not_appended(struct command_call *x)
@@ -444,9 +443,6 @@ static void handle(struct http_call *c)
         http_answer_problem(&c->answer, 400, "body", "%s", e.text);
     } else {
         http_answer_failed(&c->answer, &e);
-    }
-    if (rc != 0 && c->answer.status == 503) {
-        http_answer_header(&c->answer, "Retry-After", "1");
     }
 }
 

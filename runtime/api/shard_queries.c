@@ -51,7 +51,6 @@ static void respond_unavailable(struct http_call *c, const char *job, const stru
 {
     http_answer_problem(&c->answer, 503, "shard", "job %s: %s%s", job, e->text,
                         c->partial ? "" : "; ?partial=1 returns the rows of the other shards");
-    http_answer_header(&c->answer, "Retry-After", "1");
     json_put_text(&c->answer.body, "job", job);
     json_put_open(&c->answer.body, "missing", '[');
     for (size_t i = 0; i < m->n; i++)

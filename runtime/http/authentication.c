@@ -92,7 +92,6 @@ static bool accept_jwt(struct request *r, struct bytes token)
     } else if (rc == LEAT_ECONNECT) {
         r->login.given_up = true;
         http_answer_problem(&r->call.answer, 503, "keys-unreachable", "%s", e.text);
-        http_answer_header(&r->call.answer, "Retry-After", "1");
     } else if (rc != LEAT_EAGAIN) {
         authentication_failed(r, "JWT", arena_strdup(&r->claims, e.text));
     }

@@ -132,7 +132,6 @@ static bool refuse_for_now(struct http_call *c)
         &c->answer, 503, "no-leader",
         "this node cannot check the credential until it has the cluster's current "
         "users, tokens and ACLs, and the right time: try again, or ask another node");
-    http_answer_header(&c->answer, "Retry-After", "1");
     return true;
 }
 
@@ -342,7 +341,6 @@ static void refuse_outdated(struct http_call *c)
     http_answer_problem(&c->answer, 503, "no-leader",
                         "this node has lost its lease, so it cannot check credentials: use another "
                         "node, and see `leat status` on this one");
-    http_answer_header(&c->answer, "Retry-After", "1");
 }
 
 void access_check(struct http_call *c)

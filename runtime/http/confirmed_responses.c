@@ -89,7 +89,6 @@ static void refuse(struct request *r, const char *why)
     else
         http_answer_problem(&c->answer, 503, "not-confirmed",
                             "the result was not confirmed as replicated (%s): try again", why);
-    http_answer_header(&c->answer, "Retry-After", "1");
     held_response_clear(r);
 }
 

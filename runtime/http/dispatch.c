@@ -114,14 +114,12 @@ static void reject_path(struct http_call *c)
     // The reason why a particular job does not run is not for end users.
     if (peers->check_job != NULL && peers->check_job(c->app, is_end_user ? NULL : job, &e) != 0) {
         http_answer_problem(&c->answer, 503, "no-owner", "%s", e.text);
-        http_answer_header(&c->answer, "Retry-After", "1");
         return;
     }
     if (has_unknown_queries(c)) {
         http_answer_problem(&c->answer, 503, "no-owner",
                             "this process does not know the queries of all jobs yet, because it "
                             "has neither their schemas nor their deployed code: try again");
-        http_answer_header(&c->answer, "Retry-After", "1");
         return;
     }
     if (is_end_user) {

@@ -29,7 +29,6 @@
 
 enum {
     RETRY_MS = 50,
-    RETRY_AFTER_S = 1,
     ACCEPT_MS_MIN = 600, // two heartbeats, the least that an owner gets for its first sign of life
     PROBE_MS = 1000,     // how often a request that is with an owner checks for a lost client
     FORWARDS_MAX = 1024,
@@ -133,7 +132,6 @@ static void refuse(struct forward *f, const char *code, const char *what, const 
     if (f->job == NULL) {
         http_answer_problem(a, 503, code, "the cluster %s%s%s; %s", what,
                             f->failure.code != 0 ? ": " : "", f->failure.text, advice);
-        http_answer_header(a, "Retry-After", "%d", RETRY_AFTER_S);
         return;
     }
     if (f->shard > 0)
@@ -142,7 +140,6 @@ static void refuse(struct forward *f, const char *code, const char *what, const 
                         f->failure.code != 0 ? ": " : "", f->failure.text, advice);
     json_put_text(&a->body, "job", f->job);
     json_put_int(&a->body, "shard", f->shard);
-    http_answer_header(a, "Retry-After", "%d", RETRY_AFTER_S);
 }
 
 static void refuse_without_owner(struct forward *f)
@@ -222,7 +219,6 @@ static bool enlist(struct forward *f, int64_t due_ms)
         http_answer_problem(&f->call->answer, 503, NULL,
                             "%d requests are already waiting for the owners of jobs: try again",
                             max);
-        http_answer_header(&f->call->answer, "Retry-After", "%d", RETRY_AFTER_S);
         return false;
     }
     f->due_ms = due_ms;

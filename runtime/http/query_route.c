@@ -56,8 +56,6 @@ static struct query_reader *borrow(struct http_call *c, struct http_job *j)
 
     if (r == NULL)
         http_answer_problem(&c->answer, 503, NULL, "%s", e.text);
-    if (r == NULL && e.code == LEAT_ECLOSED) // the job is moving to another process
-        http_answer_header(&c->answer, "Retry-After", "1");
     return r;
 }
 

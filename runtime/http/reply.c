@@ -6,6 +6,8 @@
 // The ETag is a hash of the body, unless the handler has chosen one. A client that sends it in
 // If-None-Match gets 304 while the rows are unchanged, even if the job has advanced; Leat-Position
 // reports the position in both cases.
+//
+// Every error with status 503 has Retry-After, which is 1 s unless the handler has chosen another.
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,6 +153,8 @@ void reply_build(struct request *r)
 
     if (a->problem)
         buf_append_str(&a->body, "}\n");
+    if (a->problem && a->status == 503 && find_header(a, "Retry-After") == NULL)
+        http_answer_header(a, "Retry-After", "1");
     if (r->registry != NULL)
         registry_route_finish(&r->call);
     if (a->tagged && r->stream == NULL) {

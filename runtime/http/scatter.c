@@ -394,8 +394,6 @@ void scatter_leg_respond(struct http_call *c, const struct scatter_leg *leg)
         http_answer_problem(&c->answer, leg->status, problem_field(c, leg, "code", NULL),
                             "%s (shard %d of job %s)", problem_field(c, leg, "error", "an error"),
                             leg->shard, leg->job);
-    if (c->answer.status == 503)
-        http_answer_header(&c->answer, "Retry-After", "1");
     json_put_text(&c->answer.body, "job", leg->job);
     json_put_int(&c->answer.body, "shard", leg->shard);
 }

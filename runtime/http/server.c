@@ -271,7 +271,6 @@ static bool request_begin(struct request *r, const char *url, const char *verb, 
     if (c->server->config.unavailable != NULL) {
         cors_classify(r);
         http_answer_problem(&c->answer, 503, NULL, "%s", c->server->config.unavailable);
-        http_answer_header(&c->answer, "Retry-After", "1");
         return true;
     }
     if (r->registry != NULL)

@@ -505,7 +505,8 @@ class AfterASwitch(Case):
         self.assertIn("j/2.db, no longer exists", self.leat("query", "j", "select 1", code=1))
         self.assertEqual(self.server.get("/q/j/sum").status, 404)
         answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": "select 1"})
-        self.assertEqual(answer.status, 503, answer.body)
+        self.assertEqual((answer.status, answer.headers.get_all("Retry-After")), (503, ["1"]),
+                         answer.body)
 
     def test_the_running_version_recovers_and_can_be_rolled_back(self):
         self.server.start()
