@@ -152,7 +152,7 @@ class Failover(Table):
         n, title = workload.records, workload.title
         self.kafka.create({topic: 2}, {"retention.ms": -1})  # the records' timestamps are old
         self.numbers([program("flink_records"), self.kafka.address, topic, kind, str(n),
-                      str(workload.keys)])
+                      str(workload.keys), "1"])
         totals = self.run(workload, "replicated").totals  # also warms the broker up
         runs: dict[str, list[Run]] = {"unreplicated": [], "replicated": []}
         for i in range(self.args.pairs):

@@ -11,7 +11,7 @@ import time
 from contextlib import closing
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = os.path.join(ROOT, "build/release/tests/bench")
+PROGRAMS = os.environ.get("LEAT_BENCH_PROGRAMS", os.path.join(ROOT, "build/release/tests/bench"))
 LEAT = os.environ.get("LEAT", os.path.join(ROOT, "build/leat"))
 
 
@@ -127,6 +127,9 @@ def client(table, verb, server, count, size, topic):
 
 
 def build_programs():
+    """Builds the bench_ programs, unless $LEAT_BENCH_PROGRAMS names a directory with them."""
+    if "LEAT_BENCH_PROGRAMS" in os.environ:
+        return
     subprocess.run(["cmake", "--build", os.path.join(ROOT, "build/release"), "--target",
                     "bench_programs"], check=True, stdout=subprocess.DEVNULL)
 

@@ -42,15 +42,17 @@ class Input:
         self.workload, self.records = workload, each * len(workload.topics)
         self.data = bench.fresh(os.path.join("flink", name))
         topics = [word for topic in workload.topics for word in ("--topic", f"{topic}=2")]
-        watermarks = []
+        watermarks, self.live = [], 0
         with Leat(bench, self.data, "--page-cache-acks", *NO_REGISTRY, *topics,
                   binary=binary) as broker:
             for topic, kind in workload.topics.items():
-                arguments = [topic, kind, str(each), str(workload.keys)]
+                arguments = [topic, kind, str(each), str(workload.keys), str(workload.hold_ms)]
                 bench.saw([program("flink_records"), "HOST:PORT", *arguments])
                 printed = bench.numbers([program("flink_records"), broker.kafka, *arguments])
                 watermarks.append(int(printed["watermark"]))
+                self.live += int(printed["live_ok" if workload.drops_faults else "live"])
         self.watermark = min(watermarks)
+        self.title = workload.title.format(live=f"{float(f'{self.live:.3g}'):,.0f}")
 
 
 def read_totals(file: Path, workload: Workload) -> dict[str, float]:

@@ -2,11 +2,15 @@
 //
 // A deterministic generator of the JSON records that leat and Flink read.
 //
-//     bench_flink_records BROKER TOPIC KIND RECORDS KEYS
+//     bench_flink_records BROKER TOPIC KIND RECORDS KEYS HOLD_MS
 //
 // Every field is a hash of the record's number. The topic has two partitions; all records of a key
-// are in one partition, in the order of their event times. The program prints "watermark N": the
-// event time that both partitions reach.
+// are in one partition, in the order of their event times. HOLD_MS is how long the job keeps a key
+// after a record. The program prints three lines of a name and a number:
+//
+//     watermark  the event time that both partitions reach
+//     live       the devices or orders with a record in the last HOLD_MS
+//     live_ok    the same, without the readings that are faults
 #include <inttypes.h>
 #include <librdkafka/rdkafka.h>
 #include <stdarg.h>
@@ -18,10 +22,15 @@
 #define START_MS INT64_C(1767225600000) // 2026-01-01
 
 enum {
-    PAYMENT_DELAY_MS = 66000, // the upper bound; the join accepts 60 s
     LINES = 3,                // the lines of an order
     LINE_DELAY_MS = 10,       // the time between them
     PAID_DELAY_MS = 1000,
+    STRIDE = 15485863, // a prime above any number of devices, so its multiples reach them all
+};
+
+// The event times of the last reading of a device, and of the last that was not a fault.
+struct device {
+    int64_t seen, seen_ok;
 };
 
 struct generator {
@@ -33,6 +42,8 @@ struct generator {
     int64_t newest[2]; // the last event time of each partition
     char key[32];      // the key of the next record
     int partition;     // the partition of the next record
+    int64_t hold_ms;
+    struct device *devices;
 };
 
 // Hashes a number with SplitMix64.
@@ -107,31 +118,57 @@ static void select_device(struct generator *g, int device, bool hashed)
 }
 
 // Sends a sensor reading. There are two per millisecond, and one in twenty is a fault.
-static void reading(struct generator *g, int64_t i, bool hashed)
+static void reading(struct generator *g, int64_t i, int device, bool hashed, bool may_fail)
 {
     uint64_t bits = hash(hash((uint64_t)i));
-    int device = pick(hash((uint64_t)i), 0, g->keys);
+    bool ok = !may_fail || pick(bits, 32, 20) != 0;
     int64_t time = START_MS + i / 2;
 
+    g->devices[device].seen = time;
+    if (ok)
+        g->devices[device].seen_ok = time;
     select_device(g, device, hashed);
     send_record(g, time,
                 "{\"device\":\"%s\",\"site\":\"site-%02d\",\"ts\":%" PRId64 ",\"temp\":%.2f,"
                 "\"humidity\":%.1f,\"status\":\"%s\",\"seq\":%" PRId64 ",\"firmware\":\"2.4.1\","
                 "\"rssi\":%d}",
                 g->key, device % 40, time, pick(bits, 0, 5000) / 100.0 - 10,
-                pick(bits, 16, 1000) / 10.0, pick(bits, 32, 20) != 0 ? "ok" : "fault", i,
+                pick(bits, 16, 1000) / 10.0, ok ? "ok" : "fault", i,
                 -pick(bits, 40, 90));
 }
 
 static void reading_by_parity(struct generator *g, int64_t i)
 {
-    reading(g, i, false);
+    reading(g, i, pick(hash((uint64_t)i), 0, g->keys), false, true);
 }
 
 // Sends a reading to the partition that Kafka's Java client chooses, as shards require.
 static void reading_by_hash(struct generator *g, int64_t i)
 {
-    reading(g, i, true);
+    reading(g, i, pick(hash((uint64_t)i), 0, g->keys), true, true);
+}
+
+// Sends a good reading of every device, in a scattered order, and then readings of random devices.
+static void reading_of_fleet(struct generator *g, int64_t i)
+{
+    if ((uint64_t)i < g->keys)
+        reading(g, i, pick((uint64_t)i * STRIDE, 0, g->keys), false, false);
+    else
+        reading_by_parity(g, i);
+}
+
+// Sends a fault to each partition, so much later that every timer fires.
+static void pass_time(struct generator *g)
+{
+    int64_t time = g->newest[g->newest[1] > g->newest[0]] + 2 * g->hold_ms;
+
+    g->remaining = 2;
+    for (int device = 0; device < 2; device++) {
+        select_device(g, device, false);
+        send_record(g, time,
+                    "{\"device\":\"%s\",\"ts\":%" PRId64 ",\"temp\":0,\"status\":\"fault\"}",
+                    g->key, time);
+    }
 }
 
 // Sends one more record, if that is needed for both partitions to reach the same event time.
@@ -161,10 +198,11 @@ static void order(struct generator *g, int64_t i)
                 START_MS + i);
 }
 
-// Sends the payment of millisecond `i`, for a random recent order.
+// Sends the payment of millisecond `i`, for a random recent order. One in eleven is too late.
 static void payment(struct generator *g, int64_t i)
 {
-    int64_t delay = pick(hash((uint64_t)i + (UINT64_C(1) << 40)), 0, PAYMENT_DELAY_MS);
+    uint64_t longest = (uint64_t)g->hold_ms * 11 / 10;
+    int64_t delay = pick(hash((uint64_t)i + (UINT64_C(1) << 40)), 0, longest);
 
     select_order(g, delay <= i ? i - delay : i, true);
     send_record(g, START_MS + i,
@@ -215,6 +253,7 @@ static const struct kind {
 } kinds[] = {
     {"readings", reading_by_parity},
     {"readings-hashed", reading_by_hash},
+    {"fleet", reading_of_fleet},
     {"orders", order},
     {"payments", payment},
     {"shop", shop_ascending},
@@ -226,7 +265,7 @@ static const struct kind *find_kind(const char *name)
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         if (strcmp(kinds[i].name, name) == 0)
             return &kinds[i];
-    die("KIND must be readings, readings-hashed, orders, payments, shop or shop-random");
+    die("KIND must be readings, readings-hashed, fleet, orders, payments, shop or shop-random");
 }
 
 static void count_failure(rd_kafka_t *producer, const rd_kafka_message_t *message, void *generator)
@@ -261,22 +300,44 @@ static void open_producer(struct generator *g, const char *broker)
         die(error);
 }
 
+static void print_live_keys(const struct generator *g, const struct kind *kind)
+{
+    int64_t end = g->newest[g->newest[1] > g->newest[0]], since = end - g->hold_ms;
+    int64_t live = 0, live_ok = 0;
+
+    for (uint64_t i = 0; i < g->keys; i++) {
+        live += g->devices[i].seen >= START_MS && g->devices[i].seen > since;
+        live_ok += g->devices[i].seen_ok >= START_MS && g->devices[i].seen_ok > since;
+    }
+    if (kind->send == order && end >= START_MS) // each millisecond has an order of its own
+        live = live_ok = since < START_MS ? end - START_MS + 1 : g->hold_ms;
+    printf("live %" PRId64 "\nlive_ok %" PRId64 "\n", live, live_ok);
+}
+
 int main(int argc, char **argv)
 {
     struct generator g = {0};
     const struct kind *kind;
 
-    if (argc != 6)
-        die("usage: BROKER TOPIC KIND RECORDS KEYS");
+    if (argc != 7)
+        die("usage: BROKER TOPIC KIND RECORDS KEYS HOLD_MS");
     g.topic = argv[2];
     kind = find_kind(argv[3]);
     g.remaining = strtoll(argv[4], NULL, 10);
     g.keys = strtoull(argv[5], NULL, 10);
-    if (g.remaining < 0 || g.keys == 0)
-        die("RECORDS must be at least 0, and KEYS at least 1");
+    g.hold_ms = strtoll(argv[6], NULL, 10);
+    if (g.remaining < 0 || g.keys == 0 || g.keys >= STRIDE || g.hold_ms < 1)
+        die("RECORDS must be at least 0, KEYS from 1 to 15 million, and HOLD_MS at least 1");
+    g.devices = calloc(g.keys, sizeof *g.devices);
+    if (g.devices == NULL)
+        die("out of memory");
     open_producer(&g, argv[1]);
     for (int64_t i = 0; g.remaining > 0; i++)
         kind->send(&g, i);
+    print_live_keys(&g, kind);
+    free(g.devices);
+    if (kind->send == reading_of_fleet && g.newest[0] >= START_MS)
+        pass_time(&g);
     // Each shard has its own watermark, so both partitions must end at the same event time.
     if (kind->send == reading_by_hash)
         align_partitions(&g);

@@ -4,6 +4,7 @@ package leatbench;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import org.apache.flink.configuration.Configuration;
@@ -47,10 +48,13 @@ public final class FlinkBench {
             StreamExecutionEnvironment.createLocalEnvironment(2, configuration(request));
         switch (request.job()) {
             case "projection" -> ProjectionJob.define(env, request);
-            case "join" -> JoinJob.define(env, request);
-            case "windows" -> WindowJobs.defineTumbling(env, request);
+            case "join" -> JoinJob.define(env, request, Duration.ofSeconds(60));
+            case "join_600s" -> JoinJob.define(env, request, Duration.ofSeconds(600));
+            case "windows" -> WindowJobs.defineTumbling(env, request, Duration.ofMinutes(1));
+            case "windows_1h" -> WindowJobs.defineTumbling(env, request, Duration.ofHours(1));
             case "sessions" -> WindowJobs.defineSessions(env, request);
-            case "process", "process_shards" -> ProcessJob.define(env, request);
+            case "process", "process_shards" -> ProcessJob.define(env, request, 30_000);
+            case "process_1h" -> ProcessJob.define(env, request, 3_600_000);
             case "roster" -> RosterJob.define(env, request);
             default -> throw new IllegalArgumentException("unknown job " + request.job());
         }

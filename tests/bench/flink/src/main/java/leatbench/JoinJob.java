@@ -55,10 +55,10 @@ public final class JoinJob {
         return new Source().read(env, request, topic, watermarks).keyBy(amount -> amount.order);
     }
 
-    static void define(StreamExecutionEnvironment env, Request request) {
+    static void define(StreamExecutionEnvironment env, Request request, Duration interval) {
         byOrder(env, request, "orders")
             .intervalJoin(byOrder(env, request, "payments"))
-            .between(Duration.ZERO, Duration.ofSeconds(60))
+            .between(Duration.ZERO, interval)
             .process(new AddAmounts())
             .sinkTo(new TotalsSink());
     }

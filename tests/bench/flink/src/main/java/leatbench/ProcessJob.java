@@ -11,8 +11,6 @@ import org.apache.flink.util.Collector;
 
 /** Flink's version of process.lua: one value and one event-time timer per device. */
 public final class ProcessJob extends KeyedProcessFunction<String, Reading, Result> {
-    private static final long SILENCE_MS = 30_000;
-
     /** The readings of a device since its last silence. */
     public static final class Activity {
         public long count;
@@ -20,16 +18,18 @@ public final class ProcessJob extends KeyedProcessFunction<String, Reading, Resu
         public long due;
     }
 
+    private final long silenceMs;
     private final long finalWatermark;
     private transient ValueState<Activity> state;
 
-    private ProcessJob(long finalWatermark) {
+    private ProcessJob(long silenceMs, long finalWatermark) {
+        this.silenceMs = silenceMs;
         this.finalWatermark = finalWatermark;
     }
 
-    static void define(StreamExecutionEnvironment env, Request request) {
+    static void define(StreamExecutionEnvironment env, Request request, long silenceMs) {
         Reading.byDevice(env, request, false)
-            .process(new ProcessJob(request.watermark()))
+            .process(new ProcessJob(silenceMs, request.watermark()))
             .sinkTo(new TotalsSink());
     }
 
@@ -54,7 +54,7 @@ public final class ProcessJob extends KeyedProcessFunction<String, Reading, Resu
         }
         activity.count++;
         activity.high = Math.max(activity.high, reading.temperature);
-        activity.due = reading.time + SILENCE_MS;
+        activity.due = reading.time + silenceMs;
         context.timerService().registerEventTimeTimer(activity.due);
         state.update(activity);
     }

@@ -80,9 +80,9 @@ final class WindowJobs {
         }
     }
 
-    static void defineTumbling(StreamExecutionEnvironment env, Request request) {
+    static void defineTumbling(StreamExecutionEnvironment env, Request request, Duration size) {
         Reading.byDevice(env, request, true)
-            .window(TumblingEventTimeWindows.of(Duration.ofMinutes(1)))
+            .window(TumblingEventTimeWindows.of(size))
             .aggregate(new CountSumAndRange(), new AddKeyAndStart())
             .sinkTo(new TotalsSink());
     }
