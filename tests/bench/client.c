@@ -4,6 +4,7 @@
 // MB.
 //
 //   bench_client produce HOST:PORT TOPIC COUNT SIZE       records per second
+//   bench_client flood HOST:PORT TOPIC COUNT PER_SECOND   produce 1 KB at a fixed rate
 //   bench_client consume HOST:PORT TOPIC COUNT SIZE
 //   bench_client latency HOST:PORT TOPIC COUNT SIZE       one record at a time: p50, p99 in µs
 //   bench_client beside HOST:PORT TOPIC COUNT SIZE        latency, until stdin has something
@@ -124,7 +125,16 @@ static void enqueue(rd_kafka_t *rk, rd_kafka_topic_t *t, int32_t partition, cons
         rd_kafka_poll(rk, 5);
 }
 
-static void produce(const char *brokers, const char *topic, long n, size_t size, int32_t partitions)
+static void sleep_until(uint64_t ns)
+{
+    struct timespec t = {.tv_sec = (time_t)(ns / 1000000000u), .tv_nsec = (long)(ns % 1000000000u)};
+
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL);
+}
+
+// Produces at full speed if `per_second` is 0.
+static void produce(const char *brokers, const char *topic, long n, size_t size, int32_t partitions,
+                    uint64_t per_second)
 {
     rd_kafka_t *rk = connect_as(RD_KAFKA_PRODUCER, brokers, "5");
     rd_kafka_topic_t *t = rd_kafka_topic_new(rk, topic, NULL);
@@ -136,6 +146,8 @@ static void produce(const char *brokers, const char *topic, long n, size_t size,
     warm_up(rk, t, payload, size);
     start = bench_now_ns();
     for (long i = 0; i < n; i++) {
+        if (per_second > 0 && i % 64 == 0)
+            sleep_until(start + (uint64_t)i * 1000000000u / per_second);
         enqueue(rk, t, (int32_t)(i % partitions), payload, size);
         if (i % 256 == 0)
             rd_kafka_poll(rk, 0);
@@ -446,9 +458,11 @@ int main(int argc, char **argv)
     long n = strtol(argv[4], NULL, 10);
     size_t size = (size_t)strtol(argv[5], NULL, 10);
     if (strcmp(argv[1], "produce") == 0)
-        produce(argv[2], argv[3], n, size, 1);
+        produce(argv[2], argv[3], n, size, 1, 0);
+    else if (strcmp(argv[1], "flood") == 0)
+        produce(argv[2], argv[3], n, 1000, 1, size);
     else if (strcmp(argv[1], "scatter") == 0)
-        produce(argv[2], argv[3], n, 1000, (int32_t)size);
+        produce(argv[2], argv[3], n, 1000, (int32_t)size, 0);
     else if (strcmp(argv[1], "consume") == 0)
         consume(argv[2], argv[3], n, 1);
     else if (strcmp(argv[1], "gather") == 0)

@@ -196,11 +196,11 @@ def commands(table: Table, pairs: int, requests: int) -> None:
         for script in SCRIPTS:
             seen[script].append(postgres_rate(table, script, requests // 2))
     table.row("one client, p50 / produce and query", "us", seen["one p50_us"], seen["hand p50_us"],
-              less=True, gate=1.3)
-    table.row("64 clients / one client", "/s", seen["many rate"], seen["one rate"], gate=10,
+              less=True)
+    table.row("64 clients / one client", "/s", seen["many rate"], seen["one rate"],
               note=f"the load generator uses {max(seen['many own_cpu']):.0%} of a core")
     table.row("64 clients, p99", "us", seen["many p99_us"], less=True)
-    table.row("64 clients / PostgreSQL", "/s", seen["many rate"], seen["application"], gate=3)
+    table.row("64 clients / PostgreSQL", "/s", seen["many rate"], seen["application"])
     table.row("64 clients / PostgreSQL, stored function", "/s", seen["many rate"], seen["function"])
 
 

@@ -28,10 +28,10 @@ from typing import NamedTuple
 sys.path += [str(Path(__file__).resolve().parent / "flink"),
              str(Path(__file__).resolve().parents[2])]
 
-from engines import read_totals
+from engines import live_keys, read_totals
 from servers import LEAT, ROOT, build_programs, cpu_seconds, program
-from table import Table
-from workloads import READINGS, WINDOWS, WORKLOADS, Workload
+from table import Table, count_text
+from workloads import WORKLOADS, Workload
 
 from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster, Process
 from tests.support.kafka_test_cluster import ApacheKafka, Cluster, LeatBroker
@@ -42,9 +42,8 @@ TAKEOVER_TARGETS_S = {"a kill": 15, "an orderly stop": 3}
 PATIENCE_S = 900
 POLL_S = 0.02
 JVM = ["-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-XX:-UsePerfData"]
-RATES = {"windows": Workload("windows, 100,000 keys", "windows", READINGS, 4_000_000, 100_000,
-                             WINDOWS),
-         "projection": WORKLOADS["projection"]._replace(records=2_000_000)}
+RATES = {"windows": WORKLOADS["windows-1k"]._replace(records=4_000_000, keys=100_000),
+         "projection": WORKLOADS["projection-160k"]._replace(records=2_000_000)}
 ROWS = [*RATES, "takeover"]
 NOTES = """job "notes" { version = 1 }
 local notes = table "notes" [[ id integer primary key, body text ]]
@@ -149,10 +148,11 @@ class Failover(Table):
     def rate(self, workload: Workload) -> None:
         workload = workload._replace(records=round(workload.records * self.args.scale))
         (topic, kind), = workload.topics.items()
-        n, title = workload.records, workload.title
+        n = workload.records
         self.kafka.create({topic: 2}, {"retention.ms": -1})  # the records' timestamps are old
-        self.numbers([program("flink_records"), self.kafka.address, topic, kind, str(n),
-                      str(workload.keys), "1"])
+        printed = self.numbers([program("flink_records"), self.kafka.address, topic, kind,
+                                *map(str, (n, workload.keys, workload.hold_ms))])
+        title = workload.title.format(live=count_text(live_keys(workload, printed)))
         totals = self.run(workload, "replicated").totals  # also warms the broker up
         runs: dict[str, list[Run]] = {"unreplicated": [], "replicated": []}
         for i in range(self.args.pairs):

@@ -18,6 +18,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from table import machine, machine_line
+
 from tests.support.server import ROOT, Server
 
 # The job commits by record count, not by time, so valgrind's slowness adds no commits.
@@ -51,6 +53,7 @@ def main() -> int:
     parser.add_argument("--within", type=float, default=1)
     parser.add_argument("--whole", action="store_true")
     args = parser.parse_args()
+    print(machine_line(machine()), flush=True)
     os.environ["LEAT"] = args.old
     # With a second core, another thread decodes a varying share of the records.
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})

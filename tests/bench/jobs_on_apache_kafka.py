@@ -28,14 +28,14 @@ from typing import Any
 import kafka_peer
 import servers
 from servers import LEAT, ROOT, Leat, Process, remove_jobs
-from table import Table, figure
+from table import Table, count_text, figure
 
 sys.path.insert(0, ROOT)
 
 from tests.interop.clients.client_commands import newest_librdkafka
 
 TIMES_STREAMS = 5
-SHARE_OF_OWN, SHARE_FROM_KEYS = 0.7, 100_000
+SHARE_OF_OWN, SHARE_FROM_KEYS = 0.6, 100_000
 LATENCY_MS = {"p50": 60, "p99": 300}
 # For each load: records per second, and duration in seconds. In the sparse load, the gap between
 # records is longer than the job's 100 ms transaction interval and is not a multiple of 100 ms.
@@ -150,6 +150,7 @@ class OnCluster(Table):
         for who in (OWN, *self.libraries):
             run[who] = self.leat(who, job, topic)
             tables[who] = select(run[who]["file"], f"select count(*), sum(n){more} from readings")
+        run[OWN]["groups"] = servers.open_groups(run[OWN]["file"])
         theirs = streams["rows"], streams["counted"]
         if len(set(tables.values())) != 1 or tables[OWN][:2] != theirs:
             raise SystemExit(f"bench: {job}: leat has {tables}, Kafka Streams {theirs}")
@@ -201,8 +202,9 @@ class OnCluster(Table):
             for job, mode in self.modes.items():
                 runs_of[job].append(self.windows(job, topic, streams[mode]))
         for job, runs in runs_of.items():
+            title = f"{job}, {count_text(runs[0][OWN]['groups'])} open groups"
             for library in self.libraries:
-                name, ours = f"{job}, {keys:,} keys, {library}", column(runs, library, "rate")
+                name, ours = f"{title}, {library}", column(runs, library, "rate")
                 self.row(f"{name} / {STREAMS}", "records/s", ours, column(runs, STREAMS, "rate"),
                          gate=TIMES_STREAMS,
                          note="whole process " + figure(min(column(runs, library, "whole"))))

@@ -16,6 +16,7 @@ import sys
 import time
 
 from servers import ROOT
+from table import machine, machine_line
 
 BEFORE = "[--before]"  # marks a benchmark that can also run another build
 PARTS = {
@@ -33,7 +34,8 @@ PARTS = {
         f"peers --kafka-records 400000 {BEFORE}",
         "peers --cluster",
     ],
-    "flink": [f"flink/run --pairs 3 {BEFORE}"],
+    "flink": [f"flink/run --only small --pairs 3 {BEFORE}"],
+    "state": [f"flink/run --only large --pairs 3 {BEFORE}"],
     "nexmark": [f"nexmark/run --pairs 3 {BEFORE}"],
     "jobs": [
         f"steady.py --pairs 3 {BEFORE}",
@@ -81,6 +83,7 @@ def run_part(part, before):
             print(text, end="", flush=True)
             log.write(text)
 
+        say(machine_line(machine()) + "\n\n")
         for command in commands(part, before):
             say(f"$ {' '.join(command)}\n")
             start = time.monotonic()

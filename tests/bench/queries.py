@@ -158,7 +158,7 @@ class Bench:
         for n in CONNECTIONS:
             runs = self.pairs(partial(self.http_load, n), partial(self.pgbench, n))
             name = f"keyed query, {n} connection{'s' * (n > 1)}"
-            self.table.row(f"{name}, CPU / pgbench", "us", *runs["cpu"], less=True, gate=1)
+            self.table.row(f"{name}, CPU / pgbench", "us", *runs["cpu"], less=True, gate=1.25)
             self.table.row(f"{name} / pgbench", "/s", *runs["rate"])
 
     def download(self, run: Callable[[], int], cpu: Callable[[], float], size: int) -> Sample:

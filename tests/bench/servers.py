@@ -119,6 +119,13 @@ def seconds_to_last_commit(data, started):
     return ms / 1e3 - started
 
 
+def open_groups(file):
+    """Returns the most groups that a window has in the database of a job in tests/bench/jobs."""
+    with closing(sqlite3.connect(file)) as db:
+        return db.execute("select count(*) from readings group by window_start "
+                          "order by 1 desc").fetchone()[0]
+
+
 def client(table, verb, server, count, size, topic):
     """The command of the client program, noted in the table."""
     command = [program("client"), verb, server.kafka, topic, str(count), str(size)]

@@ -80,6 +80,12 @@ def alternate(pairs: int, measure: Callable[[Any], Any], sides: Sequence[Any]) -
     return results
 
 
+def before_row(table: Table, name: str, ours: list[float], before: list[float]) -> None:
+    """Adds a row of CPU time, which may exceed the other build's by 5 % or within its range."""
+    gate = max(1.05, max(before) / statistics.median(before))
+    table.row(f"{name} / before", "us", ours, before, less=True, gate=gate)
+
+
 def warm_up(services: list[Service]) -> None:
     with producing(services, 4000, 2):  # touches nearly every page
         pass
@@ -123,6 +129,13 @@ def rates(table: Table, args: argparse.Namespace) -> None:
             table.row(f"until a plain query sees it at {rate}/s, p99 / PostgreSQL", "ms",
                       *alternate(args.pairs, partial(visible_p99_ms, rate=rate), [ours, theirs]),
                       less=True, gate=120, gate_on="leat")
+    if args.before:
+        with on_leat(table, [PLAIN]) as new, on_leat(table, [PLAIN], args.before, "steady-1") as old:
+            warm_up([new, old])
+            for rate in 1000, 100:
+                costs = alternate(args.pairs, partial(cost_per_record, rate=rate), [new, old])
+                before_row(table, f"CPU per record at {rate}/s",
+                           *([cost.cpu_us for cost in side] for side in costs))
 
 
 def bytes_until_exit(service: Service, must_checkpoint: bool) -> int:
@@ -202,12 +215,13 @@ def latency(table: Table, args: argparse.Namespace) -> None:
                                      sides), less=True, gate=1.1 if args.before else None)
 
 
-def backlog_cpu_us(table: Table, filled: str, code: str) -> float:
+def backlog_cpu_us(table: Table, filled: str, side: tuple[str, str]) -> float:
+    binary, code = side
     folder = Path(table.fresh("steady-shape"))
     shutil.copytree(filled, folder / "data")
     (folder / "job.lua").write_text(code)
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    done = subprocess.run([os.path.abspath(LEAT), "run", "job.lua", "--until", "end", "--data",
+    done = subprocess.run([os.path.abspath(binary), "run", "job.lua", "--until", "end", "--data",
                            "data", "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",
                            "--registry-listen", "none"], cwd=folder, check=False,
                           capture_output=True, text=True, stdin=subprocess.DEVNULL)
@@ -221,13 +235,18 @@ def backlog_cpu_us(table: Table, filled: str, code: str) -> float:
 
 def shapes(table: Table, args: argparse.Namespace) -> None:
     start = int(time.time() * 1000) - BACKLOG
-    with on_leat(table, []) as broker:
+    with on_leat(table, [], args.before or LEAT) as broker:  # a newer build opens older data
         broker.load([order(-1, ROWS) | {"cents": "no number", "at": start},
                      *(order(n) | {"at": start + n} for n in range(BACKLOG))])
-    plain, *others = alternate(args.pairs, partial(backlog_cpu_us, table, broker.data),
-                               [shape(), *(code for _, _, code in SHAPES)])
+    codes = {"nothing more": shape(), **{name: code for name, _, code in SHAPES}}
+    sides = [(binary, code) for code in codes.values() for binary in args.binaries]
+    results = alternate(args.pairs, partial(backlog_cpu_us, table, broker.data), sides)
+    plain, *others = ours = results[::len(args.binaries)]
     for (name, gate, _), runs in zip(SHAPES, others, strict=True):
         table.row(f"CPU per record with {name} / plain", "us", runs, plain, less=True, gate=gate)
+    if args.before:
+        for name, new, old in zip(codes, ours, results[1::2], strict=True):
+            before_row(table, f"CPU per record of a backlog with {name}", new, old)
 
 
 def main() -> int:
@@ -236,7 +255,7 @@ def main() -> int:
                                 formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--pairs", type=int, default=5, help="rounds (5)")
     p.add_argument("--only", choices=parts, action="append")
-    p.add_argument("--before", metavar="LEAT", help="an earlier binary, for bytes and latency")
+    p.add_argument("--before", metavar="LEAT", help="an earlier binary, for every part but jobs")
     p.add_argument("--records", type=int, default=10000, help="records of a run of bytes (10000)")
     p.add_argument("--dir", default=os.path.join(ROOT, "build/bench"),
                    help="where the data goes: the disk that is measured")

@@ -11,18 +11,18 @@ import subprocess
 
 from servers import ROOT
 
-ROW_FORMAT = "%-58s %-9s %-26s %-26s %-18s %s"
+ROW_FORMAT = "%-70s %-9s %-26s %-26s %-18s %s"
 
 
 class Table:
     LOSERS_FIRST = False  # rows are printed at the end, and not as they come
+    REPEATS_TARGETS = False  # the rows that have a target are printed again at the end
 
     def __init__(self, directory, against):
         self.dir, self.rows, self.commands = directory, [], []
         os.makedirs(self.dir, exist_ok=True)
-        m = self.machine = machine()
-        print("%(date)s  commit %(commit)s  %(cpu)s, %(cores)s cores, %(memory_gib)s GiB, "
-              "Linux %(kernel)s, load %(load)s" % m)
+        self.machine = machine()
+        print(machine_line(self.machine))
         print(against + "\n")
         print(ROW_FORMAT % ("what", "unit", "leat", "the other", "leat / other", ""))
 
@@ -45,9 +45,11 @@ class Table:
                              timeout=600)
         return {k: float(v) for k, v in (line.split() for line in out.stdout.splitlines())}
 
-    def row(self, name, unit, ours, other=None, less=False, gate=None, gate_on="ratio", note=""):
-        """`ours` and `other` are paired runs. The gate is on the ratio, or on what leat does."""
-        r = {"name": name, "unit": unit, "leat": spread(ours), "note": note, "gate": gate}
+    def row(self, name, unit, ours, other=None, less=False, gate=None, gate_on="ratio", note="",
+            **more):
+        """`ours` and `other` are paired runs. The gate is on the ratio, or on what leat does.
+        `more` is only written to the JSON file."""
+        r = {"name": name, "unit": unit, "leat": spread(ours), "note": note, "gate": gate, **more}
         held = statistics.median(ours)
         if other:
             r["other"] = spread(other)
@@ -72,6 +74,11 @@ class Table:
         with open(os.path.join(ROOT, "build", file), "w") as f:
             json.dump({"machine": self.machine, "rows": self.rows, "commands": self.commands}, f,
                       indent=1)
+        if self.REPEATS_TARGETS:
+            print("\nThe rows with a target, on %(cpu)s with %(cores)s cores:" % self.machine)
+            for r in self.rows:
+                if r["gate"] is not None:
+                    print(line_of(r))
         missed = [r["name"] for r in self.rows if r.get("held") is False]
         print("\nwritten to build/%s; " % file +
               ("every gate holds" if not missed else "MISSED: " + ", ".join(missed)))
@@ -91,6 +98,11 @@ def figure(v):
     return f"{v:.0f}" if v >= 100 else f"{v:.2g}" if v < 1 else f"{v:.1f}"
 
 
+def count_text(n):
+    """Rounds a count of keys to three digits."""
+    return f"{float(f'{n:.3g}'):,.0f}"
+
+
 def spread_text(s):
     if len(s["runs"]) == 1:
         return figure(s["median"])
@@ -102,21 +114,31 @@ def line_of(r):
     ratio = "%.2f (%.2f-%.2f)" % tuple(r["ratio"][k] for k in ("median", "min", "max")) \
         if "ratio" in r else ""
     verdict = "" if "held" not in r else \
-        ("holds %s" if r["held"] else "MISSES %s") % figure(r["gate"])
+        ("holds %.4g" if r["held"] else "MISSES %.4g") % r["gate"]
     return ROW_FORMAT % (r["name"], r["unit"], spread_text(r["leat"]), other, ratio,
                          "; ".join(x for x in (verdict, r["note"]) if x))
 
 
+def processor():
+    """Returns the name, and the family and model too, since a virtual machine shortens the name."""
+    out = subprocess.check_output(["lscpu"], env={**os.environ, "LC_ALL": "C"}, text=True)
+    fields = dict(re.findall(r"^\s*([^:\n]+): +(.+)$", out, re.MULTILINE))
+    numbers = [f"{word} {fields[key]}" for word, key in (("family", "CPU family"),
+                                                         ("model", "Model")) if key in fields]
+    name = fields.get("Model name", platform.machine())
+    return f"{name} ({', '.join(numbers)})" if numbers else name
+
+
+def machine_line(m):
+    return ("%(date)s  commit %(commit)s  %(cpu)s, %(cores)s cores, %(memory_gib)s GiB, "
+            "Linux %(kernel)s, load %(load)s" % m)
+
+
 def machine():
-    model = "?"
-    with open("/proc/cpuinfo") as f:
-        for line in f:
-            if line.startswith("model name"):
-                model = line.split(":", 1)[1].strip()
     mem = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / (1 << 30)
     commit = subprocess.run(["git", "-C", ROOT, "rev-parse", "--short", "HEAD"],
                             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-    return {"cpu": model, "cores": os.cpu_count(), "memory_gib": round(mem, 1),
-            "kernel": platform.release(), "load": list(os.getloadavg()),
+    return {"cpu": processor(), "cores": len(os.sched_getaffinity(0)), "memory_gib": round(mem, 1),
+            "kernel": platform.release(), "load": [round(x, 2) for x in os.getloadavg()],
             "date": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"),
             "commit": commit.stdout.strip()}

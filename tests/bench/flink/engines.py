@@ -3,17 +3,20 @@
 import argparse
 import json
 import os
+import shlex
 import sqlite3
 import subprocess
 import time
+import uuid
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from servers import LEAT, Leat, program, remove_jobs
-from table import Table
+from servers import Leat, cpu_seconds, program, remove_jobs
+from table import Table, count_text
+from thread_times import Thread, sample_until_exit, with_unseen
 from workloads import Workload
 
 from tests.install import downloads
@@ -32,27 +35,56 @@ class Run(NamedTuple):
     totals: dict[str, float]
     peak_mib: float | None = None  # the peak resident memory, measured for leat only
     jit_seconds: float = 0  # the JIT compiler's part of `cpu_seconds`
+    threads: Sequence[Thread] = ()  # measured for leat only, and without an external broker's
+
+
+def fill_once(bench: Table, name: str, recipe: object, fill: Callable[[str], dict]) -> dict:
+    """Returns what `fill` returns for a new directory, or has returned for the same recipe if
+    --keep has left that directory."""
+    note = Path(bench.dir, f"{name}.json")
+    with suppress(FileNotFoundError):
+        kept = json.loads(note.read_text())
+        if kept["recipe"] == repr(recipe) and Path(bench.dir, name).exists():
+            return kept["result"]
+        note.unlink()
+    result = fill(bench.fresh(name))
+    note.write_text(json.dumps({"recipe": repr(recipe), "result": result}))
+    return result
 
 
 class Input:
     """A data directory that holds the topics of a workload, with two partitions each."""
 
     def __init__(self, bench: Table, name: str, workload: Workload, records: int, binary: str):
-        each = records // len(workload.topics)
-        self.workload, self.records = workload, each * len(workload.topics)
-        self.data = bench.fresh(os.path.join("flink", name))
-        topics = [word for topic in workload.topics for word in ("--topic", f"{topic}=2")]
-        watermarks, self.live = [], 0
-        with Leat(bench, self.data, "--page-cache-acks", *NO_REGISTRY, *topics,
-                  binary=binary) as broker:
+        self.bench, self.workload, self.binary = bench, workload, binary
+        self.each = records // len(workload.topics)
+        self.records = self.each * len(workload.topics)
+        self.data = os.path.join(bench.dir, "flink", name)
+        recipe = workload, records, binary, os.path.getmtime(program("flink_records"))
+        counts = fill_once(bench, f"flink/{name}", recipe, self.fill)
+        self.watermark = counts["watermark"]
+        self.title = workload.title.format(live=count_text(counts["live"]))
+
+    def fill(self, data: str) -> dict[str, int]:
+        workload, printed = self.workload, []
+        with Leat(self.bench, data, "--page-cache-acks", *NO_REGISTRY,
+                  binary=self.binary) as broker:
             for topic, kind in workload.topics.items():
-                arguments = [topic, kind, str(each), str(workload.keys), str(workload.hold_ms)]
-                bench.saw([program("flink_records"), "HOST:PORT", *arguments])
-                printed = bench.numbers([program("flink_records"), broker.kafka, *arguments])
-                watermarks.append(int(printed["watermark"]))
-                self.live += int(printed["live_ok" if workload.drops_faults else "live"])
-        self.watermark = min(watermarks)
-        self.title = workload.title.format(live=f"{float(f'{self.live:.3g}'):,.0f}")
+                # The records' timestamps are old.
+                subprocess.run([self.binary, "topics", "create", topic, "--partitions", "2",
+                                "--config", "retention.ms=-1", "--brokers", broker.kafka],
+                               check=True, stdout=subprocess.DEVNULL)
+                arguments = [topic, kind, *map(str, (self.each, workload.keys, workload.hold_ms))]
+                self.bench.saw([program("flink_records"), "HOST:PORT", *arguments])
+                printed.append(self.bench.numbers([program("flink_records"), broker.kafka,
+                                                   *arguments]))
+        return {"watermark": int(min(x["watermark"] for x in printed)),
+                "live": int(sum(live_keys(workload, x) for x in printed))}
+
+
+def live_keys(workload: Workload, printed: dict[str, float]) -> float:
+    """Picks the number of the job's live keys from the output of records.c."""
+    return printed["live_ok" if workload.drops_faults else "live"]
 
 
 def read_totals(file: Path, workload: Workload) -> dict[str, float]:
@@ -66,34 +98,52 @@ def accepts(binary: str, job: Path) -> bool:
     return subprocess.run([binary, "check", job], capture_output=True).returncode == 0
 
 
-def time_leat(bench: Table, leat_run: list[str], data: str) -> Run:
-    """Measures `leat run` with its embedded broker, from the start of the process to its exit."""
-    command = [*leat_run, "--until", "end", "--data", data, "--kafka-listen", "127.0.0.1:0",
-               "--http-listen", "127.0.0.1:0", *NO_REGISTRY]
-    bench.saw(command)
+def time_leat(bench: Table, leat_run: list[str], data: str, broker: Leat | None = None) -> Run:
+    """Measures `leat run` from the start of the process to its exit. It reads from `broker` with
+    --kafka, or else from its embedded broker."""
+    command = [*leat_run, "--until", "end", "--data", data, "--http-listen", "127.0.0.1:0"]
+    if broker:
+        bench.saw([*command, "--kafka", "HOST:PORT", "--prefix", "NAME"])
+        command += ["--kafka", broker.kafka, "--prefix", f"run{uuid.uuid4().hex[:8]}"]
+    else:
+        command += ["--kafka-listen", "127.0.0.1:0", *NO_REGISTRY]
+        bench.saw(command)
     os.sync()  # so that this run does not wait for the writes of the previous one
+    broker_start = cpu_seconds(broker.pid) if broker else 0
     start = time.monotonic()
     child = subprocess.Popen(command, stdout=subprocess.DEVNULL)
+    threads = sample_until_exit(child.pid)
     _, status, usage = os.wait4(child.pid, 0)
     seconds = time.monotonic() - start
     if status != 0:
         code = os.waitstatus_to_exitcode(status)
         raise SystemExit(f"bench: {' '.join(leat_run)} exited with {code}")
-    return Run(seconds, usage.ru_utime + usage.ru_stime, {}, usage.ru_maxrss / 1024)
+    own = usage.ru_utime + usage.ru_stime
+    brokers = cpu_seconds(broker.pid) - broker_start if broker else 0
+    return Run(seconds, own + brokers, {}, usage.ru_maxrss / 1024,
+               threads=with_unseen(threads, own))
 
 
-def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
-    """Measures a job, adds up the totals of its shards, and deletes its state."""
-    command, shards = [binary, "run", str(HERE / f"jobs/{job}.lua")], source.workload.shards
+def run_leat(source: Input, job: str, external: bool = False, under: str = "") -> Run:
+    """Measures a job with the build that has filled `source`, and adds up the totals of its shards.
+    With `external`, the job reads from a broker in another process, as Flink does."""
+    bench, shards, data = source.bench, source.workload.shards, source.data
+    command = [*shlex.split(under), source.binary, "run", str(HERE / f"jobs/{job}.lua")]
     if shards > 1:
         command += ["--shards", f"{job}={shards}"]
-    run = time_leat(bench, command, source.data)
-    jobs, totals = Path(source.data, "jobs"), Counter()
+    if external:
+        data = bench.fresh("flink/external")
+        with Leat(bench, source.data, *NO_REGISTRY) as broker:
+            run = time_leat(bench, command, data, broker)
+    else:
+        remove_jobs(data)  # an interrupted run may have left a job in a kept directory
+        run = time_leat(bench, command, data)
+    jobs, totals = Path(data, "jobs"), Counter()
     for file in jobs.rglob("1.db"):
         totals.update(read_totals(file, source.workload))
     if not totals:
         raise SystemExit(f"bench: {job}: there is no database in {jobs}")
-    remove_jobs(jobs.parent)
+    remove_jobs(data)
     return run._replace(totals=dict(totals))
 
 

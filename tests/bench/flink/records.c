@@ -250,14 +250,15 @@ static void shop_random(struct generator *g, int64_t i)
 static const struct kind {
     const char *name;
     void (*send)(struct generator *g, int64_t i);
+    bool has_orders; // each millisecond has a new order
 } kinds[] = {
-    {"readings", reading_by_parity},
-    {"readings-hashed", reading_by_hash},
-    {"fleet", reading_of_fleet},
-    {"orders", order},
-    {"payments", payment},
-    {"shop", shop_ascending},
-    {"shop-random", shop_random},
+    {"readings", reading_by_parity, false},
+    {"readings-hashed", reading_by_hash, false},
+    {"fleet", reading_of_fleet, false},
+    {"orders", order, true},
+    {"payments", payment, false},
+    {"shop", shop_ascending, true},
+    {"shop-random", shop_random, true},
 };
 
 static const struct kind *find_kind(const char *name)
@@ -309,7 +310,7 @@ static void print_live_keys(const struct generator *g, const struct kind *kind)
         live += g->devices[i].seen >= START_MS && g->devices[i].seen > since;
         live_ok += g->devices[i].seen_ok >= START_MS && g->devices[i].seen_ok > since;
     }
-    if (kind->send == order && end >= START_MS) // each millisecond has an order of its own
+    if (kind->has_orders && end >= START_MS)
         live = live_ok = since < START_MS ? end - START_MS + 1 : g->hold_ms;
     printf("live %" PRId64 "\nlive_ok %" PRId64 "\n", live, live_ok);
 }

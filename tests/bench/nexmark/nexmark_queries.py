@@ -45,4 +45,5 @@ QUERIES = {
     "q21": Query("channel ids", "auction bidder price channel channel_id"),
     "q22": Query("URL directories", "auction bidder price channel dir1 dir2 dir3"),
 }
+ONLY_FLINK_STORES_BIDS = ("q4", "q6", "q9")
 LEFT_OUT = {"q10": "it writes partitioned files, and leat has no file sink"}

@@ -9,11 +9,11 @@ import subprocess
 import time
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import closing
+from contextlib import closing, nullcontext
 from pathlib import Path
 
 from confluent_kafka import Producer
-from engines import NO_REGISTRY, Flink, Run, accepts, time_leat
+from engines import NO_REGISTRY, Flink, Run, accepts, fill_once, time_leat
 from events import START_MS, Event, events, labels
 from nexmark_queries import QUERIES
 from servers import Leat
@@ -63,10 +63,15 @@ def produce(broker: str, topic: str, records: Iterable[Event]) -> None:
 
 def fill(bench: Table, count: int, binary: str) -> None:
     """Creates the data directory `input`, of which each run gets a copy."""
-    with Leat(bench, bench.fresh("input"), *NO_REGISTRY, "--topic", "nexmark=2",
-              "--topic", "labels=1", "--topic", "results=2", binary=binary) as broker:
-        produce(broker.kafka, "labels", labels())
-        produce(broker.kafka, "nexmark", events(count))
+    def create(data: str) -> dict:
+        with Leat(bench, data, *NO_REGISTRY, "--topic", "nexmark=2", "--topic", "labels=1",
+                  "--topic", "results=2", binary=binary) as broker:
+            produce(broker.kafka, "labels", labels())
+            produce(broker.kafka, "nexmark", events(count))
+        return {}
+
+    today = int(time.time()) // 86400
+    fill_once(bench, "input", (count, binary, today, os.path.getmtime(HERE / "events.py")), create)
 
 
 def copy_input(bench: Table, name: str) -> str:
@@ -110,14 +115,20 @@ def older_job_file(bench: Table, name: str, binary: str) -> Path | None:
     return next((file for file in (job_file(name), copy) if accepts(binary, file)), None)
 
 
-def run_leat(bench: Table, job: Path, binary: str, wrapper: list[str], check: bool) -> Run:
-    name = job.stem
-    query, data = QUERIES[name], copy_input(bench, "data")
-    run = time_leat(bench, [*wrapper, binary, "run", str(job)], data)
+def run_leat(bench: Table, job: Path, binary: str, wrapper: list[str], check: bool,
+             external: bool = False) -> Run:
+    """Measures a job. With `external`, it reads and publishes with --kafka, on a broker in another
+    process. That broker has Flink's events, and a topic `results` that no run has written."""
+    name, command = job.stem, [*wrapper, binary, "run", str(job)]
+    query, topics = QUERIES[name], copy_input(bench, "data")
+    data = bench.fresh("external") if external else topics
+    with Leat(bench, topics, *NO_REGISTRY) if external else nullcontext() as broker:
+        run = time_leat(bench, command, data, broker)
     if not check:
         return run
     if query.fields:
-        return run._replace(totals=checksum(topic_rows(bench, data, query.fields.split(), binary)))
+        rows = topic_rows(bench, topics, query.fields.split(), binary)
+        return run._replace(totals=checksum(rows))
     return run._replace(totals=checksum(table_rows(Path(data, f"jobs/{name}/1.db"), query.rows)))
 
 
