@@ -109,7 +109,7 @@ class Formats(Table):
                 rates[form].append(runs[form][0])
                 cpus[form].append(runs[form][1])
         for form in SUBJECTS:
-            what, versus = f"{job}, {keys:,} keys", f"{form.title()} / JSON"
+            what, versus = f"{job}, {keys:,} devices", f"{form.title()} / JSON"
             if self.args.instructions:
                 self.row(f"{what}, instructions, {versus}", "/record", cpus[form], cpus["json"],
                          less=True, gate=1)

@@ -12,7 +12,8 @@ from typing import NamedTuple
 from table import Table, figure
 
 SAMPLE_S = 0.01  # a thread's last sample is at most this long before its end
-WORKERS = {"worker"}  # the threads whose number grows with that of the cores
+# The threads whose number grows with that of the cores. The broker's pools have the same name.
+WORKERS = {"pool"}
 CORES = (8, 16)
 UNSEEN = "unseen"  # the CPU time that the process used and the samples missed
 SHOWN_SHARE = 0.01  # names with less of the CPU time are printed together
