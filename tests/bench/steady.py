@@ -130,7 +130,7 @@ def rates(table: Table, args: argparse.Namespace) -> None:
                       *alternate(args.pairs, partial(visible_p99_ms, rate=rate), [ours, theirs]),
                       less=True, gate=120, gate_on="leat")
     if args.before:
-        with on_leat(table, [PLAIN]) as new, on_leat(table, [PLAIN], args.before, "steady-1") as old:
+        with on_leat(table, [PLAIN]) as new, on_leat(table, [PLAIN], args.before, "steady1") as old:
             warm_up([new, old])
             for rate in 1000, 100:
                 costs = alternate(args.pairs, partial(cost_per_record, rate=rate), [new, old])

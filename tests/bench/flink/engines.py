@@ -27,6 +27,9 @@ BUILT = downloads.CACHE / "flink"
 JVM = ["-XX:+UseParallelGC", "-Xms4g", "-Xmx4g", "-XX:+AlwaysPreTouch",
        "-XX:-UseDynamicNumberOfCompilerThreads", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
 NO_REGISTRY = ["--registry-listen", "none"]
+# When a job on an external cluster is done, `--until end` waits for two or three ticks of 200 ms,
+# to learn whether more input has arrived.
+END_WAIT_MIN_S, END_WAIT_MAX_S = 0.3, 0.6
 
 
 class Run(NamedTuple):
@@ -36,6 +39,13 @@ class Run(NamedTuple):
     peak_mib: float | None = None  # the peak resident memory, measured for leat only
     jit_seconds: float = 0  # the JIT compiler's part of `cpu_seconds`
     threads: Sequence[Thread] = ()  # measured for leat only, and without an external broker's
+
+
+def create_topic(binary: str, broker: Leat, topic: str) -> None:
+    """Creates a topic of two partitions. It has no retention, because the event times are old."""
+    subprocess.run([binary, "topics", "create", topic, "--partitions", "2", "--config",
+                    "retention.ms=-1", "--brokers", broker.kafka], check=True,
+                   stdout=subprocess.DEVNULL)
 
 
 def fill_once(bench: Table, name: str, recipe: object, fill: Callable[[str], dict]) -> dict:
@@ -70,10 +80,7 @@ class Input:
         with Leat(self.bench, data, "--page-cache-acks", *NO_REGISTRY,
                   binary=self.binary) as broker:
             for topic, kind in workload.topics.items():
-                # The records' timestamps are old.
-                subprocess.run([self.binary, "topics", "create", topic, "--partitions", "2",
-                                "--config", "retention.ms=-1", "--brokers", broker.kafka],
-                               check=True, stdout=subprocess.DEVNULL)
+                create_topic(self.binary, broker, topic)
                 arguments = [topic, kind, *map(str, (self.each, workload.keys, workload.hold_ms))]
                 self.bench.saw([program("flink_records"), "HOST:PORT", *arguments])
                 printed.append(self.bench.numbers([program("flink_records"), broker.kafka,
@@ -98,9 +105,14 @@ def accepts(binary: str, job: Path) -> bool:
     return subprocess.run([binary, "check", job], capture_output=True).returncode == 0
 
 
+def end_wait_seconds(pauses: list[float]) -> float:
+    """Returns how long a run with --kafka has waited after its job was done."""
+    return min(next((x for x in reversed(pauses) if x >= END_WAIT_MIN_S), 0), END_WAIT_MAX_S)
+
+
 def time_leat(bench: Table, leat_run: list[str], data: str, broker: Leat | None = None) -> Run:
     """Measures `leat run` from the start of the process to its exit. It reads from `broker` with
-    --kafka, or else from its embedded broker."""
+    --kafka, and its last wait is then not counted, or else from its embedded broker."""
     command = [*leat_run, "--until", "end", "--data", data, "--http-listen", "127.0.0.1:0"]
     if broker:
         bench.saw([*command, "--kafka", "HOST:PORT", "--prefix", "NAME"])
@@ -112,12 +124,14 @@ def time_leat(bench: Table, leat_run: list[str], data: str, broker: Leat | None 
     broker_start = cpu_seconds(broker.pid) if broker else 0
     start = time.monotonic()
     child = subprocess.Popen(command, stdout=subprocess.DEVNULL)
-    threads = sample_until_exit(child.pid)
+    threads, pauses = sample_until_exit(child.pid)
     _, status, usage = os.wait4(child.pid, 0)
     seconds = time.monotonic() - start
     if status != 0:
         code = os.waitstatus_to_exitcode(status)
         raise SystemExit(f"bench: {' '.join(leat_run)} exited with {code}")
+    if broker:
+        seconds -= end_wait_seconds(pauses)
     own = usage.ru_utime + usage.ru_stime
     brokers = cpu_seconds(broker.pid) - broker_start if broker else 0
     return Run(seconds, own + brokers, {}, usage.ru_maxrss / 1024,

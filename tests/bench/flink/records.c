@@ -22,8 +22,8 @@
 #define START_MS INT64_C(1767225600000) // 2026-01-01
 
 enum {
-    LINES = 3,                // the lines of an order
-    LINE_DELAY_MS = 10,       // the time between them
+    LINES = 3,          // the lines of an order
+    LINE_DELAY_MS = 10, // the time between them
     PAID_DELAY_MS = 1000,
     STRIDE = 15485863, // a prime above any number of devices, so its multiples reach them all
 };
@@ -133,8 +133,7 @@ static void reading(struct generator *g, int64_t i, int device, bool hashed, boo
                 "\"humidity\":%.1f,\"status\":\"%s\",\"seq\":%" PRId64 ",\"firmware\":\"2.4.1\","
                 "\"rssi\":%d}",
                 g->key, device % 40, time, pick(bits, 0, 5000) / 100.0 - 10,
-                pick(bits, 16, 1000) / 10.0, ok ? "ok" : "fault", i,
-                -pick(bits, 40, 90));
+                pick(bits, 16, 1000) / 10.0, ok ? "ok" : "fault", i, -pick(bits, 40, 90));
 }
 
 static void reading_by_parity(struct generator *g, int64_t i)
@@ -252,12 +251,9 @@ static const struct kind {
     void (*send)(struct generator *g, int64_t i);
     bool has_orders; // each millisecond has a new order
 } kinds[] = {
-    {"readings", reading_by_parity, false},
-    {"readings-hashed", reading_by_hash, false},
-    {"fleet", reading_of_fleet, false},
-    {"orders", order, true},
-    {"payments", payment, false},
-    {"shop", shop_ascending, true},
+    {"readings", reading_by_parity, false}, {"readings-hashed", reading_by_hash, false},
+    {"fleet", reading_of_fleet, false},     {"orders", order, true},
+    {"payments", payment, false},           {"shop", shop_ascending, true},
     {"shop-random", shop_random, true},
 };
 

@@ -4,18 +4,20 @@
 import os
 import re
 import select
+import time
 from collections import Counter
 from contextlib import suppress
+from itertools import groupby, pairwise
 from statistics import median
 from typing import NamedTuple
 
 from table import Table, figure
 
-SAMPLE_S = 0.01  # a thread's last sample is at most this long before its end
-# The threads whose number grows with that of the cores. The broker's pools have the same name.
-WORKERS = {"pool"}
+SAMPLE_S = 0.02  # a thread's last sample is at most this long before its end
+WORKERS = {"job-worker"}  # the threads whose number grows with that of the cores
 CORES = (8, 16)
 UNSEEN = "unseen"  # the CPU time that the process used and the samples missed
+IDLE_SHARE = 0.15  # a process that uses less of one core is idle
 SHOWN_SHARE = 0.01  # names with less of the CPU time are printed together
 
 
@@ -24,8 +26,21 @@ class Thread(NamedTuple):
     seconds: float
 
 
-def sample_until_exit(pid: int) -> list[Thread]:
-    """Returns the threads of a child process as soon as it has exited, without reaping it."""
+class Samples(NamedTuple):
+    threads: list[Thread]
+    pauses: list[float]  # the seconds of each stretch in which the process was idle
+
+
+def find_pauses(timeline: list[tuple[float, float]]) -> list[float]:
+    """Joins the idle intervals between samples, each of which has the clock and the CPU time."""
+    steps = [(b[0] - a[0], b[1] - a[1]) for a, b in pairwise(timeline)]
+    stretches = groupby(steps, key=lambda step: step[1] < IDLE_SHARE * step[0])
+    return [sum(seconds for seconds, _ in some) for is_idle, some in stretches if is_idle]
+
+
+def sample_until_exit(pid: int) -> Samples:
+    """Samples a child process, and returns as soon as it has exited, without reaping it."""
+    timeline = []
     threads: dict[str, Thread] = {}
     files: dict[str, list[int]] = {}
     exited = os.pidfd_open(pid)
@@ -39,9 +54,11 @@ def sample_until_exit(pid: int) -> list[Thread]:
                 if tid not in threads or seconds > threads[tid].seconds:
                     name = "main" if tid == str(pid) else os.pread(fds[1], 64, 0).decode()
                     threads[tid] = Thread(name, seconds)
+        timeline.append((time.monotonic(), sum(t.seconds for t in threads.values())))
     for fd in exited, *(fd for fds in files.values() for fd in fds):
         os.close(fd)
-    return [Thread(re.sub(r"-?\d+|\n", "", t.name), t.seconds) for t in threads.values()]
+    named = [Thread(re.sub(r"-?\d+|\n", "", t.name), t.seconds) for t in threads.values()]
+    return Samples(named, find_pauses(timeline))
 
 
 def with_unseen(threads: list[Thread], cpu_seconds: float) -> list[Thread]:

@@ -13,7 +13,7 @@ from contextlib import closing, nullcontext
 from pathlib import Path
 
 from confluent_kafka import Producer
-from engines import NO_REGISTRY, Flink, Run, accepts, fill_once, time_leat
+from engines import NO_REGISTRY, Flink, Run, accepts, create_topic, fill_once, time_leat
 from events import START_MS, Event, events, labels
 from nexmark_queries import QUERIES
 from servers import Leat
@@ -65,7 +65,8 @@ def fill(bench: Table, count: int, binary: str) -> None:
     """Creates the data directory `input`, of which each run gets a copy."""
     def create(data: str) -> dict:
         with Leat(bench, data, *NO_REGISTRY, "--topic", "nexmark=2", "--topic", "labels=1",
-                  "--topic", "results=2", binary=binary) as broker:
+                  binary=binary) as broker:
+            create_topic(binary, broker, "results")
             produce(broker.kafka, "labels", labels())
             produce(broker.kafka, "nexmark", events(count))
         return {}
