@@ -7,6 +7,7 @@
 #include "projections/search/search_index.h"
 #include "runtime/db/db_query.h"
 #include "projections/tables/hook.h"
+#include "projections/views/view_refresh.h"
 
 struct merging {
     struct db *to, *from;
@@ -120,7 +121,7 @@ static int copy_shard(struct merging *m, struct err *e)
         const struct plan_table *t = &m->plan->tables[i];
         const char *history = arena_printf(&m->arena, "%s__history", t->name);
 
-        if (!t->broadcast)
+        if (!t->broadcast && t->select == NULL)
             rc = copy_table(m, (struct table_copy){.table = t->name, .where = "1"}, e);
         if (rc == 0 && !t->broadcast && t->history != NULL)
             rc = copy_table(m, (struct table_copy){.table = history, .where = "1"}, e);
@@ -153,9 +154,10 @@ static int fill(struct merging *m, struct jobfile *all, struct store *const *sha
     static const char *const positioned[] = {"_leat_parked", "_leat_late"};
     int rc = db_begin(m->to, e);
 
-    // The rows are copied as they are, in any order, and are changes only for the search indexes.
+    // The rows are copied as they are, in any order, and are changes only for the materialized
+    // views and the search indexes. So a view is computed from all rows, as a plain one is.
     for (enum hook_reader reader = 0; reader < HOOK_READERS; reader++)
-        if (reader != HOOK_SEARCH)
+        if (reader != HOOK_VIEWS && reader != HOOK_SEARCH)
             hook_unwatch(all, reader);
     (void)sqlite3_db_config(db_handle(m->to), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     m->is_split = split_condition(m->plan, &m->arena);
@@ -175,6 +177,9 @@ static int fill(struct merging *m, struct jobfile *all, struct store *const *sha
                      arena_printf(&m->arena, "UPDATE %s SET partition = partition / %d WHERE %s",
                                   positioned[i], n, m->is_split),
                      e);
+    if (rc == 0)
+        rc = view_refresh_run(all->refresh, e);
+    view_refresh_end_step(all->refresh);
     if (rc == 0)
         rc = search_index_flush(all, e);
     return rc == 0 ? db_commit(m->to, e) : rc;

@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "projections/query/page_cursor.h"
 #include "projections/query/query_params.h"
 #include "projections/query/query_part.h"
 #include "projections/sql/sql_tree.h"
+#include "projections/tables/rows.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -51,6 +53,7 @@ struct pager {
     // The query, with the terms of the order leading its `group by`; NULL if it has no such form.
     const struct sql_core *grouped;
     bool depends_on_scan; // its results may depend on the order of a group's rows
+    bool is_part;         // its rows go to a merge, which is paged again
     struct page page;
 };
 
@@ -345,6 +348,66 @@ const struct page_order *pager_order(const struct pager *p)
     return &p->order;
 }
 
+// --- parts of a merge ---
+
+static bool find_subquery(struct sql_visitor *v, struct sql_select *s)
+{
+    (void)s;
+    *(bool *)v->ctx = true;
+    return false;
+}
+
+// Tests whether the merge has one row for each row of `rows`, computed from that row alone, in
+// which the columns of the order are unchanged.
+static bool passes_rows(struct pager *p, const struct plan_query *q, const struct question *asked)
+{
+    struct arena *a = &p->arena;
+    int n = db_column_count(asked->s), n_kept = 0;
+    struct jobtable rows = {.name = "rows",
+                            .columns = arena_zalloc(a, (size_t)n * sizeof *rows.columns)};
+    struct sql_request merge = {
+        .db = p->reader->db, .ddl = p->reader->ddl, .sql = bytes_str(q->merge)};
+    struct sql_select *s;
+    bool has_subquery = false;
+
+    for (int i = 0; i < n; i++)
+        if (!rows_hidden(asked->s, i))
+            rows.columns[rows.n_columns++].name = asked->names[i];
+    db_set_policy(merge.db, NULL);
+    if (sql_tree_parse(&merge, &(const struct jobtable *){&rows}, 1, a, &s, NULL) != 0)
+        return false;
+    struct sql_core *c = s->parts[0];
+    if (s->n_parts > 1 || s->limit != NULL || c->n_from != 1 || c->from[0]->table != &rows ||
+        c->where != NULL || c->distinct || c->aggregated || c->windowed)
+        return false;
+    for (const struct page_term *t = p->order.terms; t < p->order.terms + p->order.n; t++) {
+        const char *name = asked->names[t->column];
+
+        for (const struct sql_result *x = c->results; x < c->results + c->n_results; x++)
+            n_kept += strcasecmp(x->name, name) == 0 && x->expr->kind == EXPR_COLUMN &&
+                      strcasecmp(x->expr->op, name) == 0;
+    }
+    sql_walk_core(&(struct sql_visitor){.select = find_subquery, .ctx = &has_subquery}, c);
+    return n_kept == p->order.n && !has_subquery;
+}
+
+struct pager *pager_new_for_part(struct reader *r, const struct plan_query *q,
+                                 const struct question *asked)
+{
+    struct pager *p;
+
+    if (pager_new(r, q, asked, &p, &(struct err){0}) != 0) // the order may name the merge's columns
+        return NULL;
+    p->is_part = passes_rows(p, q, asked) || fail_switch("page_ignores_merge");
+    // Values of several affinities would be converted in `rows`, and then have another order.
+    for (int i = 0; i < p->order.n; i++)
+        p->is_part = p->is_part && !p->order.terms[i].is_mixed;
+    if (p->is_part)
+        return p;
+    pager_free(p);
+    return NULL;
+}
+
 // --- one page ---
 
 static uint32_t add_string(uint32_t crc, struct bytes s)
@@ -408,9 +471,11 @@ int pager_begin(struct pager *p, const struct query_request *q, struct arena *a,
     if (limit != NULL && (number_parse_int(*limit, &page->rows_left) != 0 || page->rows_left < 1 ||
                           page->rows_left > QUERY_ROWS_MAX))
         return err_set(e, LEAT_EINVAL, "parameter limit must be between 1 and %d", QUERY_ROWS_MAX);
+    page->rows_left += p->is_part && page->rows_left > 0; // shows the merge that a page follows
     if (after == NULL || after->n == 0)
         list_first_ranges(p);
-    else if (page_cursor_decode(*after, page->scope, a, page->key, p->order.n))
+    else if (p->is_part ? page_cursor_peek(*after, a, page->key, p->order.n)
+                        : page_cursor_decode(*after, page->scope, a, page->key, p->order.n))
         list_ranges_after_key(page, &p->order);
     else
         return err_set(e, LEAT_EINVAL,
@@ -501,7 +566,7 @@ int pager_next(struct pager *p, bool is_full, struct db_stmt **row, struct err *
     if (rc != 1 || page->rows_left < 0)
         return rc;
     if (page->rows_left == 0 || is_full)
-        return set_cursor(p, e);
+        return p->is_part ? 0 : set_cursor(p, e);
     page->rows_left--;
     buf_clear(&p->last_key);
     for (int i = 0; i < p->order.n; i++)

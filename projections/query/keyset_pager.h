@@ -18,6 +18,11 @@
 //   - SQLite then needs no sorter, and
 //   - it visits the rows of a group in the same order, or no result can depend on that order, as
 //     that of group_concat, a sum of floats or the spelling of a `nocase` key does.
+//
+// A query with a `merge` is paged over the table `rows`. If the merge passes each row on, the limit
+// is also pushed down: each shard sends only the rows after the cursor, and one more than the page
+// has. The merge alone verifies the cursor, finds ties and makes the next cursor, so its result is
+// the same if a shard of an earlier release sends all rows.
 #ifndef LEAT_PROJECTIONS_QUERY_KEYSET_PAGER_H
 #define LEAT_PROJECTIONS_QUERY_KEYSET_PAGER_H
 
@@ -33,6 +38,9 @@ bool pager_binds_param(const struct query_request *q, const char *name);
 // Creates a pager for a prepared query. It can serve many requests, one after another.
 int pager_new(struct reader *r, const struct plan_query *q, const struct question *asked,
               struct pager **out, struct err *e) LEAT_CHECKED;
+// Creates the pager of a shard's part of a merge. Returns NULL if the merge needs all rows.
+struct pager *pager_new_for_part(struct reader *r, const struct plan_query *q,
+                                 const struct question *asked);
 void pager_free(struct pager *p); // accepts NULL
 const struct page_order *pager_order(const struct pager *p);
 

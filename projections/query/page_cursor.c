@@ -30,8 +30,8 @@ const char *page_cursor_encode(struct bytes cells, uint32_t scope, struct arena 
     return arena_move_str(a, &text);
 }
 
-bool page_cursor_decode(struct bytes text, uint32_t scope, struct arena *a, struct value *key,
-                        int n)
+static bool decode_cursor(struct bytes text, const uint32_t *scope, struct arena *a,
+                          struct value *key, int n)
 {
     struct buf standard = BUF_EMPTY;
     struct bytes cells;
@@ -41,10 +41,21 @@ bool page_cursor_decode(struct bytes text, uint32_t scope, struct arena *a, stru
     if (!base64_read(arena_move(a, &standard), a, &cells) || cells.n <= CHECKSUM_BYTES)
         return false;
     cells.n -= CHECKSUM_BYTES;
-    if (load_be32(cells.p + cells.n) != crc32c_more(scope, cells))
+    if (scope != NULL && load_be32(cells.p + cells.n) != crc32c_more(*scope, cells))
         return false;
     for (int i = 0; i < n; i++)
         if (!query_part_take_cell(&cells, &key[i]))
             return false;
     return cells.n == 0;
+}
+
+bool page_cursor_decode(struct bytes text, uint32_t scope, struct arena *a, struct value *key,
+                        int n)
+{
+    return decode_cursor(text, &scope, a, key, n);
+}
+
+bool page_cursor_peek(struct bytes text, struct arena *a, struct value *key, int n)
+{
+    return decode_cursor(text, NULL, a, key, n);
 }

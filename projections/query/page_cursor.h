@@ -12,5 +12,7 @@ const char *page_cursor_encode(struct bytes cells, uint32_t scope, struct arena 
 // Decodes a key of `n` values. Returns false if the text is not a cursor of this scope.
 bool page_cursor_decode(struct bytes text, uint32_t scope, struct arena *a, struct value *key,
                         int n) LEAT_CHECKED;
+// Decodes a key like page_cursor_decode, whatever its scope.
+bool page_cursor_peek(struct bytes text, struct arena *a, struct value *key, int n) LEAT_CHECKED;
 
 #endif

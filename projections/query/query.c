@@ -121,9 +121,10 @@ static int put_part(struct reader *r, const struct query_request *q, const struc
         remark = arena_printf(c->arena, "types may be lost: %s", asked->remark);
     if (c->out->truncated && !fail_switch("merge_takes_truncated_rows"))
         return err_set(e, LEAT_ETOOBIG,
-                       "the rows for merge exceed %zu KiB%s: filter, aggregate or limit them in "
-                       "sql",
-                       c->bytes_max >> 10, plan_is_sharded(r->plan) ? " in one shard" : "");
+                       "the rows for merge exceed %zu KiB%s: %s", c->bytes_max >> 10,
+                       plan_is_sharded(r->plan) ? " in one shard" : "",
+                       c->pager != NULL ? "request fewer rows with the parameter limit"
+                                        : "filter, aggregate or limit them in sql");
     query_part_put_statement(q, asked->s, collations, asked->names, asked->as_table, &statement);
     query_part_put(&(struct query_part){.version = r->plan->version,
                                         .is_broadcast = !asked->partitioned,
@@ -144,8 +145,12 @@ static int find_pager(struct reader *r, const struct plan_query *q, const struct
                       bool kept, struct pager **out, struct err *e)
 {
     struct pager **place = kept ? &r->pagers[q - r->plan->queries] : out;
-    int rc = *place == NULL ? pager_new(r, q, asked, place, e) : 0;
+    int rc = 0;
 
+    if (*place == NULL && q->merge != NULL)
+        *place = pager_new_for_part(r, q, asked);
+    else if (*place == NULL)
+        rc = pager_new(r, q, asked, place, e);
     *out = *place;
     return rc;
 }
@@ -170,7 +175,7 @@ static int run_sql(struct reader *r, const struct query_request *q, struct arena
         rc = err_set_tagged(e, LEAT_EINVAL, ERR_TAG_NEEDS_SHARD,
                             "job %s has %d shards, and this query has neither a key nor a merge",
                             r->plan->job, r->plan->shard.count);
-    if (rc == 0 && part == NULL && q->named != NULL && q->named->page != NULL)
+    if (rc == 0 && q->named != NULL && q->named->page != NULL)
         rc = find_pager(r, q->named, &asked, kept, &c.pager, e);
     if (rc == 0 && part == NULL && q->analyzes)
         result_analyze(r, &asked, c.pager != NULL ? pager_order(c.pager) : NULL, a, out);

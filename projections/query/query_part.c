@@ -50,13 +50,6 @@ void query_part_put_cell(struct buf *out, struct value v)
     }
 }
 
-void query_part_put_row(struct db_stmt *s, struct buf *out)
-{
-    for (int i = 0; i < db_column_count(s); i++)
-        if (!rows_hidden(s, i))
-            query_part_put_cell(out, cell_stored(s, i));
-}
-
 const char *query_declared_collation(struct db *db, struct db_stmt *s, int i)
 {
     const char *table = db_column_table(s, i), *name = NULL;

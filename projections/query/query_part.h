@@ -70,8 +70,6 @@ void query_part_put_statement(const struct query_request *q, struct db_stmt *s,
 struct bytes query_part_types(int edition, struct db_stmt *s, const struct column *const *types,
                               struct arena *a);
 void query_part_put_cell(struct buf *out, struct value v);
-// Appends the cells of the statement's current row.
-void query_part_put_row(struct db_stmt *s, struct buf *out);
 // Encodes a part. The broadcast topics are taken from the plan.
 void query_part_put(const struct query_part *part, const struct plan *p, struct buf *out);
 

@@ -215,7 +215,8 @@ static int take_row(const struct plan *p, const struct query_request *q, struct 
     int rc = c->is_ad_hoc ? ad_hoc_limits_check_row(s, e) : 0;
 
     if (rc == 0 && c->cells != NULL) {
-        query_part_put_row(s, c->cells);
+        for (size_t k = 0; k < c->out->n_columns; k++)
+            query_part_put_cell(c->cells, cell_stored(s, c->shown[k]));
         c->out->truncated = c->cells->n > c->bytes_max;
         return 0;
     }

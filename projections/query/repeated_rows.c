@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "projections/query/query_tables.h"
+#include "projections/query/routed_columns.h"
 #include "projections/sql/sql_prepare.h"
 #include "projections/sql/sql_tree.h"
 #include "runtime/base/hashmap.h"
@@ -213,10 +214,10 @@ const char *repeated_rows_warning(struct reader *r, const struct query_request *
     struct sql_request request = {
         .db = r->db, .ddl = r->ddl, .sql = sql_of_merge(q->named != NULL ? q->named : &ad_hoc, a)};
     struct hashmap known;
-    struct sql_select *both;
 
     db_set_policy(r->db, NULL);
-    if (sql_tree_parse(&request, NULL, 0, a, &both, NULL) != 0)
+    struct sql_select *both = routed_columns_parse(&request, a);
+    if (both == NULL)
         return NULL;
     hashmap_init(&known, 0);
     bool is_repeated = has_repeated_rows(&(struct search){.reader = r, .known = &known}, both);

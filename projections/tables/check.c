@@ -366,6 +366,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct diagno
     if (rc == 0 && warnings != NULL) {
         warn_views(db, d, p, warnings);
         warn_materialized_views(db, d, p, warnings);
+        routed_columns_warn_of_joins(db, d, p, warnings);
         for (int i = 0; i < d->n_indexes; i++)
             warn_index(p, &d->indexes[i], warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});

@@ -25,7 +25,7 @@ static bool has_field(const struct key_flow *f, struct bytes path)
 
 static bool names_key(const struct key_flow_step *s, struct bytes text)
 {
-    if (has_field(&s->in, text))
+    if (has_field(&s->in, text) || (s->in.has_partition && bytes_eq_str(text, "$partition")))
         return true;
     if (s->in.part < 0)
         return false;
@@ -113,6 +113,7 @@ void key_flow_intersect(struct key_flow *f, const struct key_flow *other)
         if (has_field(other, bytes_str(f->fields[i])))
             f->fields[kept++] = f->fields[i];
     f->n_fields = kept;
+    f->has_partition &= other->has_partition;
     if (f->part != other->part)
         f->part = -1;
 }

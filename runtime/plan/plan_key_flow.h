@@ -4,6 +4,8 @@
 // value, are known to equal the key of the input record. Records that agree in one of them are in
 // the same shard, so an operator may group by it. Operators describe their effect in the `shard`
 // hook of their definition.
+//
+// A second run of the analysis follows the number of the input's partition instead of its key.
 #ifndef LEAT_PLAN_PLAN_KEY_FLOW_H
 #define LEAT_PLAN_PLAN_KEY_FLOW_H
 
@@ -16,6 +18,8 @@ struct key_flow {
     int part; // the index of the part of the stream's key that is the partition key; -1: none
     const char *fields[KEY_FLOW_FIELDS_MAX]; // paths of the value, such as "order.id"
     int n_fields;
+    bool has_partition; // only in the second run: $partition is still that of the input record
+    bool is_replaced;   // the node is a `to` that publishes under another key
 };
 
 // One node in the analysis. `out` starts as `in`, without the fields if the operator builds a new
@@ -50,5 +54,7 @@ bool key_flow_is_identifier(struct bytes name);
 
 // Returns whether the node gets the same records in every shard, from broadcast sources.
 bool plan_is_broadcast_node(const struct plan *p, const struct plan_node *n);
+// Returns whether the table is that of an aggregate which groups by $partition, not by the key.
+bool plan_table_is_by_partition(const struct plan *p, const struct plan_table *t);
 
 #endif

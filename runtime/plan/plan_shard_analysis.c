@@ -5,8 +5,12 @@
 //
 //   sources    a changelog that only fills tables and sinks is broadcast: every shard reads all of
 //              it, and the first shard delivers to the sinks
-//   operators  state must be grouped by the partition key (plan_key_flow.h)
+//   operators  state must be grouped by the partition key or by $partition (plan_key_flow.h)
 //   tables     a table that partitioned records use needs the job's promise, shards = "by key"
+//
+// Each shard computes a materialized view from its own rows, as it does a plain view. So only
+// queries may read one, because only they can merge the shards' rows.
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
@@ -29,7 +33,8 @@ struct analysis {
     struct plan *plan;
     bool *uses_db;  // by node: one of its functions names ctx.db
     bool **reaches; // by source and node: the source's records, or their row changes, get there
-    struct key_flow_step *steps; // by node
+    struct key_flow_step *steps;      // by node: the flow of the topic's key
+    struct key_flow_step *partitions; // by node: the flow of the partition's number
 };
 
 static bool is_source(const struct plan_node *n)
@@ -59,6 +64,19 @@ static int check_sources(const struct plan *p, struct err *e)
                                n->source.outbox.table != NULL ? "from.outbox" : "from.table",
                                n->source.topic);
     }
+    return 0;
+}
+
+static int check_view_readers(const struct plan *p, struct err *e)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        for (int t = 0; t < p->n_tables; t++)
+            if (p->tables[t].select != NULL && plan_node_uses(n, t, TABLE_READS | TABLE_WATCH))
+                return plan_reject(p, n->line, e,
+                                   "in %s: with shards, only queries can read the materialized "
+                                   "view %s, because each shard computes it from its own rows. "
+                                   "Read the view's tables here, or run the job without shards",
+                                   plan_node_word(n), p->tables[t].name);
     return 0;
 }
 
@@ -123,6 +141,14 @@ static bool can_run_everywhere(const struct analysis *a, int node)
     return true;
 }
 
+static bool is_broadcast_view(const struct analysis *a, const struct plan_table *view)
+{
+    for (int i = 0; i < view->n_sources; i++)
+        if (!is_broadcast_table(a, plan_table_find(a->plan, view->sources[i])))
+            return false;
+    return true;
+}
+
 // Assumes that all changelogs are broadcast, and takes that back until nothing changes.
 static void find_broadcast(const struct analysis *a)
 {
@@ -144,7 +170,8 @@ static void find_broadcast(const struct analysis *a)
         }
     }
     for (int t = 0; t < p->n_tables; t++)
-        p->tables[t].broadcast = is_broadcast_table(a, t);
+        p->tables[t].broadcast = p->tables[t].select != NULL ? is_broadcast_view(a, &p->tables[t])
+                                                             : is_broadcast_table(a, t);
 }
 
 static void warn_of_broadcast_writes(struct plan *p)
@@ -181,6 +208,13 @@ bool plan_is_broadcast_node(const struct plan *p, const struct plan_node *n)
     return source != NULL && source->source.broadcast;
 }
 
+bool plan_table_is_by_partition(const struct plan *p, const struct plan_table *t)
+{
+    const struct key_flow *f = t->aggregate >= 0 ? p->nodes[t->aggregate].key_flow : NULL;
+
+    return f != NULL && f->part < 0;
+}
+
 // Marks the sources of a node that is only right if related records have the same key.
 static void require_keys(const struct analysis *a, int node)
 {
@@ -211,24 +245,27 @@ static int check_key_schemas(const struct analysis *a, int node, struct err *e)
 
 // --- operators ---
 
-static struct key_flow flow_of(const struct analysis *a, const struct plan_input *in)
+static struct key_flow flow_of(const struct key_flow_step *steps, const struct plan_input *in)
 {
-    const struct key_flow_step *from = &a->steps[in->node];
+    const struct key_flow_step *from = &steps[in->node];
 
     return in->port == OUT_LATE ? from->in : from->out;
 }
 
-static struct key_flow flow_into(const struct analysis *a, const struct plan_node *n)
+static struct key_flow flow_into(const struct analysis *a, const struct key_flow_step *steps,
+                                 const struct plan_node *n)
 {
     struct key_flow f = {.part = is_source(n) ? 0 : -1};
 
+    if (is_source(n) && steps == a->partitions)
+        return (struct key_flow){.part = -1, .has_partition = true};
     if (is_source(n) && n->source.has_key)
         key_flow_add(&f, key_flow_text(a->plan, &n->source.key));
     if (is_source(n) || is_table_changes(n))
         return f;
-    f = flow_of(a, &n->inputs[0]);
+    f = flow_of(steps, &n->inputs[0]);
     for (int i = 1; i < n->n_inputs; i++) {
-        struct key_flow other = flow_of(a, &n->inputs[i]);
+        struct key_flow other = flow_of(steps, &n->inputs[i]);
 
         if (plan_node_has(n, TRAIT_MERGES))
             key_flow_intersect(&f, &other);
@@ -287,13 +324,12 @@ static void follow_aggregate(struct key_flow_step *s)
         key_flow_add(&s->out, names[s->in.part]);
 }
 
-static void follow_key(const struct analysis *a, int node)
+static void follow_key(const struct analysis *a, struct key_flow_step *steps, int node)
 {
     struct plan_node *n = &a->plan->nodes[node];
-    struct key_flow_step *s = &a->steps[node];
+    struct key_flow_step *s = &steps[node];
 
-    *s = (struct key_flow_step){.plan = a->plan, .node = n, .in = flow_into(a, n)};
-    n->key_flow = &s->in;
+    *s = (struct key_flow_step){.plan = a->plan, .node = n, .in = flow_into(a, steps, n)};
     s->out = s->in;
     s->has_keyed_state = n->kind == NODE_OTHER && n->word->shape != NULL;
     // Without a hook, nothing is known of the fields that an operator adds or replaces.
@@ -307,6 +343,26 @@ static void follow_key(const struct analysis *a, int node)
         follow_aggregate(s);
     if (n->word->shard != NULL)
         n->word->shard(s);
+    // Windows, timers and joins of streams emit records that were not read from a partition.
+    s->out.has_partition &=
+        is_source(n) || plan_node_has(n, TRAIT_IMMEDIATE | TRAIT_LOOKS_UP) || plan_node_sorts(n);
+}
+
+// Returns whether a `to` publishes under another key than the one that chose the record's shard.
+static bool replaces_key(const struct key_flow_step *s)
+{
+    const struct plan_node *n = s->node, *origin = n;
+
+    while (origin->n_inputs > 0 && !is_table_changes(origin) && origin->kind != NODE_BY)
+        origin = &s->plan->nodes[origin->inputs[0].node];
+    // A table's changes have its primary key, which may well be the topic's key.
+    if (is_table_changes(origin))
+        return n->to.has_key &&
+               !lineage_has_key(s->plan, n, &(struct field_use){.expr = &n->to.key, .table = -1},
+                                &s->plan->arena);
+    if (n->to.has_key)
+        return !key_flow_is_key(s, &n->to.key);
+    return s->in.part < 0 || (origin->kind == NODE_BY && origin->by.n > 1);
 }
 
 // Returns the node after which the stream's key has no longer contained the partition key.
@@ -318,7 +374,7 @@ static const struct plan_node *where_key_is_lost(const struct analysis *a,
     for (int i = 0; i < n->n_inputs && !is_table_changes(n); i++) {
         const struct plan_node *from = &p->nodes[n->inputs[i].node];
 
-        if (flow_of(a, &n->inputs[i]).part >= 0)
+        if (flow_of(a->steps, &n->inputs[i]).part >= 0)
             continue;
         if (from->kind == NODE_BY || a->steps[n->inputs[i].node].in.part >= 0)
             return from;
@@ -334,8 +390,13 @@ static int reject_by(const struct analysis *a, const struct plan_node *by,
     const struct plan_source *s = &partitioned_source(a, (int)(by - p->nodes))->source;
     const struct key_flow *in = &a->steps[by - p->nodes].in;
     const char *first = by->by.parts[0].expr.text != NULL ? by->by.parts[0].expr.text : "FIELD";
-    const char *advice;
+    const char *advice, *parts = "";
 
+    if (user->kind == NODE_AGGREGATE && user->aggregate.window.kind != WINDOW_SESSION &&
+        user->aggregate.window.kind != WINDOW_LAST)
+        parts = a->partitions[by - p->nodes].in.has_partition
+                    ? ". Or add \"$partition\" to the key, and add up the parts in a query's merge"
+                    : ". Or carry \"$partition\" here in a field, and add that to the key";
     if (in->n_fields > 0)
         advice = arena_printf(&p->arena, "Add \"%s\" to the key", in->fields[0]);
     else if (!s->has_key)
@@ -348,8 +409,8 @@ static int reject_by(const struct analysis *a, const struct plan_node *by,
                               s->key.text, in->part >= 0 ? "; write \"$key\" instead" : "");
     return plan_reject(p, by->line, e,
                        "in by: with shards, %s on line %d needs the key of topic %s among these "
-                       "expressions. %s; to group by another key, " REPUBLISH,
-                       plan_node_word(user), user->line, s->topic, advice);
+                       "expressions. %s; to group by another key, " REPUBLISH "%s",
+                       plan_node_word(user), user->line, s->topic, advice, parts);
 }
 
 static int reject_other_key(const struct analysis *a, const struct plan_node *user, struct err *e)
@@ -394,6 +455,9 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
     const struct plan_node *n = s->node;
     // Such a `to` publishes a tombstone when the last row with an output key is gone.
     bool counts_rows = n->kind == NODE_TO && n->tracks_rows;
+    // The two sides of a join can have one key in different partitions of a shard.
+    bool is_by_partition = s->has_keyed_state && s->in.part < 0 &&
+                           a->partitions[node].in.part >= 0 && !plan_is_stream_join(n);
 
     warn_of_moved_rows(s);
     if (counts_rows && n->to.has_key && !key_flow_is_key(s, &n->to.key))
@@ -402,7 +466,7 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
                            "would delete a key for which another still has a row: publish it "
                            "with a job that has no shards");
     bool needs_key = s->has_keyed_state || (counts_rows && !n->to.has_key);
-    if (needs_key && s->in.part < 0 && !fail_switch("shard_any_key"))
+    if (needs_key && s->in.part < 0 && !is_by_partition && !fail_switch("shard_any_key"))
         return reject_other_key(a, n, e);
     if (needs_key || counts_rows)
         warn_of_possible_keys(a->plan, node);
@@ -414,7 +478,7 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
                   plan_node_word(n), s->foreign_key);
     }
     // An operator that is stateless or only buffers records does not care where equal keys are.
-    bool compares_keys = s->has_keyed_state || s->has_id_state || counts_rows;
+    bool compares_keys = (s->has_keyed_state && !is_by_partition) || s->has_id_state || counts_rows;
     return compares_keys ? check_key_schemas(a, node, e) : 0;
 }
 
@@ -426,7 +490,7 @@ static bool touches(const struct analysis *a, int node, int table)
     const struct plan_node *n = &a->plan->nodes[node];
     const struct plan_table *t = &a->plan->tables[table];
 
-    if (t->broadcast)
+    if (t->broadcast || t->select != NULL)
         return false;
     return a->uses_db[node] || (plan_node_writes(n, table) && t->aggregate < 0) ||
            plan_node_uses(n, table, TABLE_LOOKUP | TABLE_AS_OF);
@@ -515,10 +579,13 @@ int plan_pass_shards(struct plan *p, struct err *e)
     struct analysis a = {.plan = p,
                          .uses_db = arena_zalloc(&p->arena, n * sizeof *a.uses_db),
                          .reaches = arena_zalloc(&p->arena, n * sizeof *a.reaches),
-                         .steps = arena_zalloc(&p->arena, n * sizeof *a.steps)};
+                         .steps = arena_zalloc(&p->arena, n * sizeof *a.steps),
+                         .partitions = arena_zalloc(&p->arena, n * sizeof *a.partitions)};
     int rc = check_sources(p, e);
     bool splits = false;
 
+    if (rc == 0)
+        rc = check_view_readers(p, e);
     if (rc != 0)
         return rc;
     for (int i = 0; i < p->n_nodes; i++)
@@ -532,7 +599,10 @@ int plan_pass_shards(struct plan *p, struct err *e)
         if (partitioned_source(&a, i) == NULL)
             continue;
         splits = true;
-        follow_key(&a, i);
+        follow_key(&a, a.steps, i);
+        follow_key(&a, a.partitions, i);
+        a.steps[i].in.is_replaced = p->nodes[i].kind == NODE_TO && replaces_key(&a.steps[i]);
+        p->nodes[i].key_flow = &a.steps[i].in;
         rc = check_operator(&a, i, e);
         if (rc == 0)
             rc = check_tables(&a, i, e);

@@ -4,6 +4,7 @@
 #include "runtime/plan/plan_shard.h"
 
 #include "runtime/plan/operator_definition.h"
+#include "runtime/plan/plan_key_flow.h"
 #include "runtime/record/json_put.h"
 
 static bool has_setting(const struct plan_node *n, const char *name)
@@ -47,10 +48,14 @@ static void describe_watermarks(const struct plan *p, struct buf *out)
     buf_deinit(&users);
 }
 
-static const char *table_placement(const struct plan_table *t)
+static const char *table_placement(const struct plan *p, const struct plan_table *t)
 {
     if (t->broadcast)
         return "whole";
+    if (t->select != NULL)
+        return "per shard";
+    if (plan_table_is_by_partition(p, t))
+        return "by partition";
     return t->by_key ? "promised" : "by key";
 }
 
@@ -69,7 +74,13 @@ void plan_shard_explain(const struct plan *p, struct buf *out)
     }
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
         if (t->broadcast)
-            buf_printf(out, "  table %s: every shard has all rows\n", t->name);
+            buf_printf(out, "  %s %s: every shard has all rows\n",
+                       t->select != NULL ? "view" : "table", t->name);
+        else if (t->select != NULL)
+            buf_printf(out, "  view %s: each shard computes it from its own rows\n", t->name);
+        else if (plan_table_is_by_partition(p, t))
+            buf_printf(out, "  table %s: split by partition; a merge must add up the parts\n",
+                       t->name);
         else
             buf_printf(out, "  table %s: split by key%s\n", t->name,
                        t->by_key ? ", as promised by shards = \"by key\" (not checked)" : "");
@@ -92,7 +103,7 @@ void plan_shard_json(const struct plan *p, struct buf *out)
     json_put_close(out, '}');
     json_put_open(out, "tables", '{');
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++)
-        json_put_text(out, t->name, table_placement(t));
+        json_put_text(out, t->name, table_placement(p, t));
     json_put_close(out, '}');
     describe_watermarks(p, &note);
     json_put_text(out, "note", note.n > 0 ? buf_cstr(&note) : NULL);

@@ -8,7 +8,6 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/plan/plan_passes.h"
-#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sql/sql_outline.h"
 
 // Returns the select of a plain or materialized view, or NULL.
@@ -70,12 +69,6 @@ static int check_view(const struct plan *p, int table, struct err *e)
 {
     const struct plan_table *v = &p->tables[table];
 
-    if (plan_is_sharded(p))
-        return plan_reject(p, v->line, e,
-                           "view %s: a job with shards cannot have materialized views, because "
-                           "each shard has only a part of the rows. Use a plain view, or a job "
-                           "without shards",
-                           v->name);
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (plan_node_writes(n, table) ||
             (n->kind == NODE_INTO && n->into.name != NULL && strcmp(n->into.name, v->name) == 0))

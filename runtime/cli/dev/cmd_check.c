@@ -19,6 +19,7 @@
 #include "runtime/http/command_paths.h"
 #include "runtime/http/route.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/plan/lint/plan_lint_shard_outputs.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/script.h"
@@ -33,6 +34,8 @@ struct checked {
     const char *file;
     struct plan *plan;
     struct diagnostics warnings;
+    int rc; // the result of loading it
+    struct err error;
 };
 
 // --- where queries are found ---
@@ -165,31 +168,6 @@ struct job_names {
     bool is_external; // whether their topics are on an external cluster
 };
 
-static int check_file(struct args *a, struct script_options *o, const char *file, int *warnings,
-                      struct job_names *names, struct err *e)
-{
-    struct checked c = {.file = file};
-    int rc = load(&c, o, e);
-
-    if (rc == 0 && names != NULL && names->is_external)
-        rc = plan_refuse_personal(c.plan, e);
-    if (rc == 0 && names != NULL)
-        names->at[names->n++] = arena_strdup(names->arena, c.plan->job);
-    if (rc == 0)
-        print_edition(c.plan);
-    if (output_format(a) == TABLE_LINES)
-        diagnostics_print(file, &c.warnings);
-    else if (rc == 0 && args_has(a, "--json"))
-        print_json(&c);
-    else if (rc == 0)
-        print_text(&c);
-    for (size_t i = 0; rc == 0 && i < c.warnings.n; i++)
-        *warnings += plan_warning_is_strict(c.plan, &c.warnings.items[i]);
-    diagnostics_deinit(&c.warnings);
-    plan_free(c.plan);
-    return rc;
-}
-
 // Prints an error in the chosen format, and returns its exit code.
 static int report_error(const struct args *a, const char *file, const struct err *e)
 {
@@ -197,6 +175,51 @@ static int report_error(const struct args *a, const char *file, const struct err
         return command_failed(a, e);
     diagnostic_print(file, "error", bytes_str(e->text));
     return exit_code_of(a, e);
+}
+
+// Prints the result for one file, and frees it. Returns an exit code.
+static int report_file(struct args *a, struct checked *c, int *warnings, struct job_names *names)
+{
+    int rc = c->rc;
+
+    if (rc == 0 && names != NULL && names->is_external)
+        rc = plan_refuse_personal(c->plan, &c->error);
+    if (rc == 0 && names != NULL)
+        names->at[names->n++] = arena_strdup(names->arena, c->plan->job);
+    if (rc == 0)
+        print_edition(c->plan);
+    if (output_format(a) == TABLE_LINES)
+        diagnostics_print(c->file, &c->warnings);
+    else if (rc == 0 && args_has(a, "--json"))
+        print_json(c);
+    else if (rc == 0)
+        print_text(c);
+    for (size_t i = 0; rc == 0 && i < c->warnings.n; i++)
+        *warnings += plan_warning_is_strict(c->plan, &c->warnings.items[i]);
+    diagnostics_deinit(&c->warnings);
+    plan_free(c->plan);
+    return rc == 0 ? EXIT_OK : report_error(a, c->file, &c->error);
+}
+
+// Loads the jobs of a leat.lua, and adds the warnings that concern two of them.
+static struct checked *load_all(struct settings *s, struct script_options *o)
+{
+    struct checked *all = arena_zalloc(&s->arena, (s->n_jobs + 1) * sizeof *all);
+
+    for (size_t i = 0; i < s->n_jobs; i++) {
+        all[i].file = s->jobs[i];
+        all[i].rc = load(&all[i], o, &all[i].error);
+    }
+    for (struct checked *c = all; c < all + s->n_jobs; c++) {
+        struct diagnostics found = {0};
+
+        for (size_t i = 0; c->rc == 0 && i < s->n_jobs; i++)
+            if (all[i].rc == 0)
+                plan_lint_shard_outputs(c->plan, all[i].plan, &found);
+        add_warnings(c, &found);
+        diagnostics_deinit(&found);
+    }
+    return all;
 }
 
 // Reports the entries of `rights` that name no job. Returns an exit code.
@@ -231,9 +254,12 @@ static int check_argument(struct args *a, struct script_options *o, const char *
     struct settings s;
     int code = EXIT_OK;
 
-    if (!settings_is_file(file))
-        return check_file(a, o, file, warnings, NULL, &e) == 0 ? EXIT_OK
-                                                               : report_error(a, file, &e);
+    if (!settings_is_file(file)) {
+        struct checked c = {.file = file};
+
+        c.rc = load(&c, o, &c.error);
+        return report_file(a, &c, warnings, NULL);
+    }
     settings_init(&s);
     struct script_editions of_project = o->editions;
     if (check_settings(a, file, &s, warnings, &e) != 0 ||
@@ -246,10 +272,11 @@ static int check_argument(struct args *a, struct script_options *o, const char *
     o->sinks = &s.sinks;
     o->shards = s.shards;
     o->n_shards = s.n_shards;
+    struct checked *jobs = load_all(&s, o);
     for (size_t i = 0; i < s.n_jobs; i++) {
-        err_clear(&e);
-        if (check_file(a, o, s.jobs[i], warnings, &names, &e) != 0)
-            code = report_error(a, s.jobs[i], &e);
+        int of_job = report_file(a, &jobs[i], warnings, &names);
+
+        code = of_job != EXIT_OK ? of_job : code;
     }
     if (code == EXIT_OK)
         code = check_entries(a, &s.job_permissions, &names, warnings);

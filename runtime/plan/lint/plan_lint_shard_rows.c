@@ -19,7 +19,7 @@ struct column_search {
     const struct plan *plan;
     int table;
     struct bytes column;
-    bool is_whole_key, counts_reads;
+    bool is_whole_key, counts_reads, counts_joins;
     struct plan_node *node;
     struct column_sources found;
 };
@@ -131,7 +131,8 @@ static struct column_sources search_column(struct column_search s)
         if (s.node->key_flow == NULL)
             continue;
         for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-            if (use->role == ROLE_COLUMN && use->table == s.table && is_column(&s, use->name))
+            if ((use->role == ROLE_COLUMN || (use->role == ROLE_LOOKUP_KEY && s.counts_joins)) &&
+                use->table == s.table && is_column(&s, use->name))
                 note_use(&s, use);
         fn_facts_of_node(s.node, note_function, &s);
     }
@@ -143,6 +144,41 @@ struct column_sources plan_column_writes(const struct plan *p, int table, struct
 {
     return search_column((struct column_search){
         .plan = p, .table = table, .column = column, .is_whole_key = is_whole_key});
+}
+
+// Examines a column of an aggregate's table. Only the parts of its key are known.
+static struct column_sources search_group_key(const struct plan_node *n, struct bytes column)
+{
+    struct arena a = {0};
+    const char **names = plan_key_fields(n, &a);
+    struct column_sources c = {0};
+
+    for (int i = 0; i == 0 || i < n->n_key_names; i++) {
+        if (!bytes_eq_str(column, names[i]))
+            continue;
+        c.has_key = i == n->key_flow->part;
+        if (!c.has_key)
+            c = (struct column_sources){.node = n, .line = n->line, .field = column};
+    }
+    arena_deinit(&a);
+    return c;
+}
+
+struct column_sources plan_column_uses(const struct plan *p, int table, struct bytes column,
+                                       bool is_whole_key)
+{
+    const struct plan_table *t = &p->tables[table];
+
+    if (t->broadcast)
+        return (struct column_sources){0};
+    if (t->aggregate >= 0)
+        return search_group_key(&p->nodes[t->aggregate], column);
+    return search_column((struct column_search){.plan = p,
+                                                .table = table,
+                                                .column = column,
+                                                .is_whole_key = is_whole_key,
+                                                .counts_reads = true,
+                                                .counts_joins = true});
 }
 
 static bool is_updated(struct plan *p, int table)

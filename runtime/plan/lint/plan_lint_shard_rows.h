@@ -21,6 +21,10 @@ struct column_sources {
 // Examines the writes of a column. `is_whole_key` says that it is the table's whole primary key.
 struct column_sources plan_column_writes(const struct plan *p, int table, struct bytes column,
                                          bool is_whole_key);
+// Examines the writes and the lookups of a column. Under the job's promise, a column that is looked
+// up by the topic's key has that key, whichever field fills it.
+struct column_sources plan_column_uses(const struct plan *p, int table, struct bytes column,
+                                       bool is_whole_key);
 // Warns of tables whose rows are shared by several keys; a part of plan_pass_shards.
 void plan_lint_shard_rows(struct plan *p);
 

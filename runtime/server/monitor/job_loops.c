@@ -7,6 +7,7 @@
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/lint/plan_lint_shard_outputs.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/sinks/topic_pattern.h"
@@ -158,6 +159,10 @@ void job_loops_warn(struct server *s)
             g.edges[i * g.n + k] =
                 i != k && has_edge(&g, g.vertices[i], &g.vertices[k].source->source);
     report_loops(&g);
+    for (size_t i = 0; i < n_slots; i++)
+        for (size_t k = 0; k < n_slots && plan_of_slot(s, i) != NULL; k++)
+            if (plan_of_slot(s, k) != NULL)
+                plan_lint_shard_outputs(plan_of_slot(s, i), plan_of_slot(s, k), NULL);
     heap_free(g.vertices);
     arena_deinit(&g.arena);
 }

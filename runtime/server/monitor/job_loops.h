@@ -10,7 +10,8 @@
 
 struct server;
 
-// Logs a warning for each loop through several jobs, if a job has changed. For the main thread.
+// Logs a warning for each loop through several jobs, and for each output of shards that is late in
+// another job, if a job has changed. For the main thread.
 void job_loops_warn(struct server *s);
 
 #endif

@@ -11,7 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.server import ROOT, leat, main
+from tests.support.server import ROOT, Server, leat, main, until
 
 PLAIN, PROMISE = 'job "j" {}\n', 'job "j" { shards = "by key" }\n'
 KEYED = 'from "t" { key = "k" }'
@@ -20,6 +20,8 @@ ROWS = 'local rows = table "rows" [[ k text primary key, n integer ]]\n'
 PROCESS = ' :process { on = function(v, ctx) return v end } :to "out"'
 WITHIN = '{ as = "other", within = { "0s", "1m" } }'
 FINAL = ' :window { size = "1m" } :aggregate { n = count() } :final()'
+BY_PART = ' :by { "city", part = "$partition" }'
+VIEW = 'local v = view "v" [[ select k, n from rows ]] { materialized = true, key = "k" } '
 
 ACCEPTED = [
     'from "t" :where "a > 1" :explode "l" :map(function(v) return v end) :to("out", { key = "x" })',
@@ -39,6 +41,12 @@ ACCEPTED = [
     KEYED + ' :by "k" :join(from "u" { key = "id" } :by "id", ' + WITHIN + ') :to "out"',
     'from "t" { key = "order.id" } :select { o = "order" } :by "o.id"' + COUNT,
     'from "t" { changelog = true } :where "n > 1" :to "out"',
+    'from "t" :by("city", "$partition")' + COUNT,
+    'from "t" :merge(from "u") :map(function(v) return v end) :sort()' + BY_PART + PROCESS,
+    'from "t"' + BY_PART + FINAL + ' :select { p = "part" } :by "p"' + COUNT,
+    KEYED + ' :set { p = "$partition" } :by "k" :join(from "u" :by "$key", ' + WITHIN + ')'
+    ' :by("city", "p")' + COUNT,
+    KEYED + COUNT + ' view "v" [[ select sum(n) as n from counts ]] { materialized = true }',
 ]
 
 # Each job with a part of the message that refuses it.
@@ -75,6 +83,21 @@ REFUSED = [
     (ROWS + 'from "t" { changelog = true } :into(rows) rows:changes() :to "out"',
      "changelog t is split too"),
     ('from "t" { key = "lower(k)" } :to "out"', "key must name the field"),
+    (KEYED + ' :by "city"' + COUNT, 'Or add "$partition" to the key, and add up the parts'),
+    ('from "t"' + FINAL + BY_PART + COUNT, 'Or carry "$partition" here in a field'),
+    ('from "t" :process { on = function(v) return v end, timer = function() return {} end }'
+     + BY_PART + COUNT, "needs the key of topic t"),
+    ('from "t" :by("city", "$partition % 2")' + COUNT, "needs the key of topic t"),
+    ('from "t" :set { p = "$partition" } :set { p = "1" } :by "p"' + COUNT, "needs the key"),
+    ('from "t" :set { p = "$partition" } :merge(from "u") :by "p"' + COUNT, "needs the key"),
+    ('from "t"' + BY_PART + ' :join(from "u"' + BY_PART + ', ' + WITHIN + ') :to "out"',
+     "join on line 2 needs the key"),
+    (ROWS + VIEW + 'from "t" :into(rows) v:changes() :to "out"', "only queries can read"),
+    (ROWS + VIEW + 'from "t" { changelog = true } :into(rows) '
+     'from "u" :join(v, { on = "k", as = "row" }) :to "out"', "only queries can read"),
+    (ROWS + VIEW + 'from "t" :map(function(x, ctx) return ctx.db.v:get(x.k) end) :into(rows)',
+     "only queries can read"),
+    (ROWS + VIEW + 'from "t" :into(rows) v:postgres("pg", { table = "v" })', "cannot mirror v"),
 ]
 
 # What each example needs to be split: None if it cannot be, or else replacements in its source.
@@ -205,6 +228,108 @@ class Check(Files):
         self.leat("check", source + ' :to "out"')
         self.assertIn("needs plain keys", self.leat("check", source + COUNT, code=1).err)
 
+    def test_the_partition_is_no_key_for_dedupe_or_for_routing(self):
+        routed = """ query "q" { shard = "x", params = { x = "text" },
+                                 sql = "select * from %s = :x" }"""
+        stored = ' view "v" [[ select k, city, n from counts ]] { materialized = true }'
+        by_key = KEYED + ' :by("k", "city")' + COUNT + stored
+        for job, warning in (
+                ('from "t" :dedupe { by = "$partition", within = "1h" } :to "out"',
+                 "shard-key-differs"),
+                ('from "t"' + BY_PART + COUNT + routed % "counts where city", "query-wrong-shard"),
+                (by_key + routed % "v where city", "query-wrong-shard"),
+                (by_key + routed % "v where k", None)):
+            out = self.leat("check", PLAIN + job).out
+            self.assertEqual(re.findall(r"\[([\w-]*shard[\w-]*)\]", out), [warning] * bool(warning))
+
+    def test_the_summary_names_partial_tables_and_views(self):
+        job = (PLAIN + ROWS + VIEW + 'from "r" { changelog = true } :into(rows) from "t"' + BY_PART
+               + COUNT + """ view "w" [[ select v.k, c.n from v left join counts c on c.city = v.k
+                             ]] { materialized = true, full_scan = true }
+               query "q" { sql = "select * from w", merge = "select * from rows" }""")
+        self.assertEqual(json.loads(self.leat("check", job, flags=["--json"]).out)["sharding"]
+                         ["tables"],
+                         {"rows": "whole", "v": "whole", "counts": "by partition", "w": "per shard"})
+        out = " ".join(self.leat("check", job).out.split())
+        for text in ("counts: split by partition", "view w: each shard computes it",
+                     "comes from each shard"):
+            self.assertIn(text, out)
+
+    def test_a_join_that_needs_rows_of_other_shards_gets_a_warning(self):
+        job = """job "j" { edition = %d, shards = "by key" }
+            local people = table "people" "id text primary key, boss text"
+            from "people" { key = "id" } :into(people)
+            local events = from "orders" { key = "who" }
+            events:into(table "orders" "id text primary key, who text, seller text")
+            events:by("who", "seller") :aggregate({ n = count() }, { ttl = "1d" }) :into "pairs"
+            from "lines" { key = "who" } :into(table "lines" "id text primary key, parent text")
+            from "shops" { changelog = true } :into(table "shops" "id text primary key")
+            view "stored" [[ select id, who, seller from orders ]] { materialized = true }
+            view "plain" [[ select id, who, seller from orders ]]
+            """
+        both = "select o.seller from %s o join people p on "
+        sellers = both % "orders" + "p.id = o.seller"
+        cases = {
+            sellers: True,
+            both % "stored" + "o.seller = p.id": True,
+            both % "plain" + "o.seller = p.id": True,
+            both % "pairs" + "o.seller = p.id": True,
+            "select a.id from people a, people b where a.boss = b.id": True,
+            "select id from people where id in (select seller from orders)": True,
+            "select id from people p where not exists (select 1 from orders where seller = p.id)":
+                True,
+            both % "orders" + "p.id = o.who": False,
+            both % "stored" + "p.id = o.who": False,
+            both % "pairs" + "p.id = o.who": False,
+            sellers + " where o.who = p.id": False,
+            "select l.id from orders o join lines l on l.parent = o.id": False,
+            "select o.id from orders o join shops s on s.id = o.seller": False,
+            "select id from people where boss = id": False,
+        }
+        query = 'query "q" { sql = "%s", merge = "select * from rows" }'
+        out = self.leat("check", *(job % 4 + query % sql for sql in cases)).out
+        self.assertEqual(re.findall(r"(\d+)\.lua:11: query q may miss rows: a shard finds", out),
+                         [str(i) for i, is_wrong in enumerate(cases.values()) if is_wrong])
+        view = f'view "v" [[ {sellers} ]] %s\n' + query % "select * from v"
+        for edition, options, n, code in ((4, "", 1, 0), (5, "", 1, 1),
+                                          (5, "-- leat: allow join-across-shards", 0, 0)):
+            done = self.leat("check", job % edition + view % options, flags=["--strict"], code=code)
+            self.assertEqual(done.out.count("[join-across-shards]"), n)
+        out = " ".join(self.leat("check", job % 5 + view % "{ materialized = true }").out.split())
+        self.assertIn("0.lua:11: view v may miss rows: a shard finds only its own rows of people "
+                      "by id, but line 5 fills orders.seller from the field seller", out)
+        self.assertNotIn("may miss rows", self.leat("check", job % 5 + view % "", shards=1).out)
+
+    def test_a_new_key_gets_a_warning_if_another_job_uses_event_time(self):
+        rekeyed, windows = KEYED + ' :to("u", { key = "city" })', 'from "u"' + FINAL + ' :to "w"'
+        changes = ROWS + KEYED + " :into(rows) rows:changes()"
+
+        def check(writer, reader=windows, shards=2, edition=5, code=0):
+            self.write(f'job "j" {{ edition = {edition}, shards = "by key" }}\n{writer}',
+                       'job "r" { edition = 5 }\n' + reader)
+            (self.dir / "leat.lua").write_text(
+                f'return {{ jobs = {{ "0.lua", "1.lua" }}, shards = {{ j = {shards} }} }}')
+            return " ".join(leat("check", "leat.lua", "--strict", cwd=self.dir, code=code)
+                            .out.split())
+
+        for writer in (rekeyed, KEYED + ' :by "city" :to "u"', KEYED + ' :by("k", "city") :to "u"',
+                       KEYED + ' :map(function(v, ctx) ctx:emit(v, { key = v.x }) end) :to "u"',
+                       changes + ' :where "n > 0" :to("u", { key = "n" })'):
+            self.assertIn("[shard-outputs-late]", check(writer, code=1), writer)
+        self.assertIn("0.lua:2: in to: all shards write each partition of topic u, because it gets "
+                      "another key, so aggregate on line 2 of job r", check(rekeyed, edition=4))
+        for writer in (KEYED + ' :to "u"', KEYED + ' :by "city" :to("u", { key = "k" })',
+                       KEYED + ' :by "k" :to "u"', changes + ' :to "u"',
+                       rekeyed + " -- leat: allow shard-outputs-late"):
+            self.assertNotIn("warning", check(writer))
+        self.assertNotIn("warning", check(rekeyed, 'from "u" :to "w"'))
+        self.assertNotIn("warning", check(rekeyed, shards=1))
+        server = Server("--shards", "j=2", command="run")
+        server.args += [server.file("0.lua", PLAIN + rekeyed),
+                        server.file("1.lua", 'job "r" {}\n' + windows)]
+        with server:
+            until(server.trace, lambda: "[shard-outputs-late]" in server.trace())
+
     def test_the_settings_file_gives_the_number(self):
         self.write(PLAIN + KEYED + COUNT)
         (self.dir / "leat.lua").write_text('return { jobs = { "0.lua" }, shards = { j = 5 } }')
@@ -285,6 +410,23 @@ class Tests(Files):
         self.leat("test", job % "sum(n)")
         self.leat("test", job % "max(n)", shards=1)
         self.assertIn('query "total"', self.leat("test", job % "max(n)", code=1).out)
+
+    def test_a_materialized_view_is_merged_once_if_every_shard_has_it_whole(self):
+        self.leat("test", PLAIN + ROWS + VIEW + 'from "r" { changelog = true } :into(rows) '
+                  + KEYED + COUNT + """
+            view "total" [[ select sum(n) as n from counts ]] { materialized = true }
+            query "whole" { sql = "select count(*) n from v", merge = "select sum(n) n from rows" }
+            query "any" { sql = "select k from v order by k", shard = "k", params = { k = "text?" },
+                          merge = "select * from rows where :k is null order by k" }
+            query "parts" { sql = "select n from total", merge = "select * from rows order by n" }
+            """ + SEND + """test("x", function(t)
+              for n, k in ipairs { "a", "d" } do t:send("r", { k = k, n = n }, { key = k }) end
+              send(t, "a", 1) send(t, "d", 1) send(t, "d", 1)
+              t:query("whole", {}, { { n = 2 } })
+              t:query("any", {}, { { k = "a" }, { k = "d" } })
+              t:query("parts", {}, { { n = 1 }, { n = 2 } })
+              t:rows("select n from total", { { n = 3 } })
+            end)""")
 
     def test_the_order_within_a_shard_is_still_checked(self):
         done = self.leat("test", PLAIN + KEYED + ' :to "out"\n' + SEND + """test("x", function(t)

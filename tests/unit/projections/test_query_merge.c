@@ -99,7 +99,8 @@ static void put_part(int version, struct buf *out)
     assert_int_equal(db_open(&db, NULL, &(struct db_options){.mode = DB_MEMORY}, NULL), 0);
     assert_int_equal(db_prepare_bytes(db, q.sql, &s, NULL), 0);
     assert_int_equal(db_next(s, NULL), 1);
-    query_part_put_row(s, &cells);
+    for (int i = 0; i < db_column_count(s); i++)
+        query_part_put_cell(&cells, cell_stored(s, i));
     query_part_put_statement(&q, s, (enum part_collation[2]){0}, (const char *[]){"n", "t"},
                              (const struct column *[]){NULL, NULL}, &statement);
     query_part_put(&(struct query_part){.version = version,
