@@ -27,9 +27,8 @@ void plan_lint_shard_outputs(const struct plan *writer, const struct plan *reade
             const struct plan_node *user = reads ? event_time_user(reader, i) : NULL;
 
             if (user != NULL)
-                (void)diagnostic_report(
-                    CODE("shard-outputs-late"),
-                    (struct diagnostic_place){list, {.job = writer->job}, writer->file, to->line},
+                warn_at(
+                    CODE("shard-outputs-late"), list, writer->file, to->line,
                     "in to: all shards write each partition of topic %s, because it gets another "
                     "key, so %s on line %d of job %s takes the records of a slower shard as late. "
                     "Run job %s without shards, or keep the key of its input",

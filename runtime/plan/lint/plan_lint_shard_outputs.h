@@ -8,7 +8,7 @@
 
 #include "runtime/plan/plan.h"
 
-// Warns at each `to` of `writer` whose records may be late in `reader`. `list` is NULL for the log.
+// Appends a warning for each `to` of `writer` whose records may be late in `reader`.
 void plan_lint_shard_outputs(const struct plan *writer, const struct plan *reader,
                              struct diagnostics *list);
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/monitor/job_loops.h"
 
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/base/array.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
@@ -12,6 +13,7 @@
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 #include "runtime/server/server_internal.h"
+#include "scripts/script.h"
 
 struct vertex {
     const struct plan *plan;
@@ -138,6 +140,24 @@ static const struct plan *plan_of_slot(const struct server *s, size_t i)
     return s->jobs[i]->shard == 0 ? s->jobs[i]->plan : NULL;
 }
 
+// Replaces the conditions of the job in that slot. Only the first `n_shown` jobs are not retired.
+static void report_late_outputs(const struct server *s, size_t slot, size_t n_shown)
+{
+    const struct plan *p = slot < n_shown ? plan_of_slot(s, slot) : NULL;
+    struct diagnostics found = {0}, kept = {0};
+
+    for (size_t i = 0; p != NULL && i < n_shown; i++)
+        if (plan_of_slot(s, i) != NULL)
+            plan_lint_shard_outputs(p, plan_of_slot(s, i), &found);
+    // The status knows a job's `allow` comments only once the job has started.
+    for (size_t i = 0; p != NULL && i < found.n; i++)
+        if (!diagnostic_is_allowed(found.items[i].kind, script_source(p), found.items[i].line))
+            (void)diagnostics_add(&kept, &found.items[i]);
+    active_diagnostics_set(&s->jobs[slot]->plan, p != NULL ? p->job : "", &kept);
+    diagnostics_deinit(&found);
+    diagnostics_deinit(&kept);
+}
+
 void job_loops_warn(struct server *s)
 {
     struct graph g = {.sinks = s->config.script.sinks};
@@ -159,10 +179,8 @@ void job_loops_warn(struct server *s)
             g.edges[i * g.n + k] =
                 i != k && has_edge(&g, g.vertices[i], &g.vertices[k].source->source);
     report_loops(&g);
-    for (size_t i = 0; i < n_slots; i++)
-        for (size_t k = 0; k < n_slots && plan_of_slot(s, i) != NULL; k++)
-            if (plan_of_slot(s, k) != NULL)
-                plan_lint_shard_outputs(plan_of_slot(s, i), plan_of_slot(s, k), NULL);
+    for (size_t i = 0; i < s->n_jobs; i++)
+        report_late_outputs(s, i, n_slots);
     heap_free(g.vertices);
     arena_deinit(&g.arena);
 }

@@ -10,8 +10,8 @@
 
 struct server;
 
-// Logs a warning for each loop through several jobs, and for each output of shards that is late in
-// another job, if a job has changed. For the main thread.
+// If a job has changed, logs a warning for each loop through several jobs, and lists the outputs of
+// shards that may be late in another job. For the main thread.
 void job_loops_warn(struct server *s);
 
 #endif

@@ -21,7 +21,6 @@ from tests.support.server import ROOT, Server, leat, main
 
 SHARDS = 6
 PROMISE = (r"edition = \d", r'\g<0>, shards = "by key"')
-PART = 'part = "$partition"'
 
 
 def key(field, topic=r"[\w.]+"):
@@ -32,9 +31,8 @@ def view(sql):
     return r'(?s)(view "results" \[\[).*?\]\]', rf"\1 {sql} ]]"
 
 
-def by_partition(*fields):
-    names = ", ".join(f'"{field}"' for field in fields)
-    return rf":by *\(?{names}\)?", f":by {{ {names}, {PART} }}"
+def by_partition(field):
+    return f':by +"{field}"', f':by("{field}", "$partition")'
 
 
 # The substitutions that make each job's copy.
@@ -47,11 +45,11 @@ COPIES = {
     "shop": [key("customer", "orders")],
     "charts": [key("country"), (r"-- first wins.*", "-- leat: allow shard-key-differs")],
     "parcels": [key("parcel"), (r'arrived:by "city"', 'arrived:by("city", "part")'),
-                (r'(handed += .*) :by', rf"\1 :set {{ {PART} }} :by")],
+                (r'(handed += .*) :by', r'\1 :set { part = "$partition" } :by')],
     "lostproperty": [PROMISE, key("id"), by_partition("desk")],
     "q4": [PROMISE, key("auction"), view(
         "select category, sum(price) as total, count(*) as n from winners group by category")],
-    "q5": [key("auction"), by_partition("auction"), ('start = "window', '"part", start = "window'),
+    "q5": [key("auction"), by_partition("auction"), ('start = "w', 'part = "key", start = "w'),
            (':by +"start"', ':by("start", "part")')],
     "q6": [PROMISE, key("auction"), view("""select seller, expires, auction, price from (
         select *, row_number() over (partition by seller order by expires desc, auction desc) as r
@@ -143,7 +141,8 @@ class Copies(unittest.TestCase):
 
     def test_merged_rows_equal_those_of_the_original(self):
         topics = inputs()
-        server = Server(*(f"--topic={topic}={SHARDS}" for topic in topics), command="run")
+        server = Server(*(f"--topic={topic}={SHARDS}" for topic in topics),
+                        settings="return { sql = true }")
         self.enterContext(server)
         positions = {topic: server.produce(topic, *records, key=field)
                      for topic, (field, records) in topics.items()}

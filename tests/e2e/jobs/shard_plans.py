@@ -20,7 +20,7 @@ ROWS = 'local rows = table "rows" [[ k text primary key, n integer ]]\n'
 PROCESS = ' :process { on = function(v, ctx) return v end } :to "out"'
 WITHIN = '{ as = "other", within = { "0s", "1m" } }'
 FINAL = ' :window { size = "1m" } :aggregate { n = count() } :final()'
-BY_PART = ' :by { "city", part = "$partition" }'
+BY_PART = ' :by("city", "$partition")'
 VIEW = 'local v = view "v" [[ select k, n from rows ]] { materialized = true, key = "k" } '
 
 ACCEPTED = [
@@ -41,9 +41,9 @@ ACCEPTED = [
     KEYED + ' :by "k" :join(from "u" { key = "id" } :by "id", ' + WITHIN + ') :to "out"',
     'from "t" { key = "order.id" } :select { o = "order" } :by "o.id"' + COUNT,
     'from "t" { changelog = true } :where "n > 1" :to "out"',
-    'from "t" :by("city", "$partition")' + COUNT,
+    'from "t"' + BY_PART + COUNT,
     'from "t" :merge(from "u") :map(function(v) return v end) :sort()' + BY_PART + PROCESS,
-    'from "t"' + BY_PART + FINAL + ' :select { p = "part" } :by "p"' + COUNT,
+    'from "t"' + BY_PART + FINAL + ' :select { p = "key" } :by "p"' + COUNT,
     KEYED + ' :set { p = "$partition" } :by "k" :join(from "u" :by "$key", ' + WITHIN + ')'
     ' :by("city", "p")' + COUNT,
     KEYED + COUNT + ' view "v" [[ select sum(n) as n from counts ]] { materialized = true }',
@@ -84,7 +84,7 @@ REFUSED = [
      "changelog t is split too"),
     ('from "t" { key = "lower(k)" } :to "out"', "key must name the field"),
     (KEYED + ' :by "city"' + COUNT, 'Or add "$partition" to the key, and add up the parts'),
-    ('from "t"' + FINAL + BY_PART + COUNT, 'Or carry "$partition" here in a field'),
+    ('from "t"' + FINAL + ' :by("n", "$partition")' + COUNT, 'Or carry "$partition" here'),
     ('from "t" :process { on = function(v) return v end, timer = function() return {} end }'
      + BY_PART + COUNT, "needs the key of topic t"),
     ('from "t" :by("city", "$partition % 2")' + COUNT, "needs the key of topic t"),
@@ -247,9 +247,9 @@ class Check(Files):
                + COUNT + """ view "w" [[ select v.k, c.n from v left join counts c on c.city = v.k
                              ]] { materialized = true, full_scan = true }
                query "q" { sql = "select * from w", merge = "select * from rows" }""")
-        self.assertEqual(json.loads(self.leat("check", job, flags=["--json"]).out)["sharding"]
-                         ["tables"],
-                         {"rows": "whole", "v": "whole", "counts": "by partition", "w": "per shard"})
+        sharding = json.loads(self.leat("check", job, flags=["--json"]).out)["sharding"]
+        self.assertEqual(sharding["tables"], {"rows": "whole", "v": "whole",
+                                              "counts": "by partition", "w": "per shard"})
         out = " ".join(self.leat("check", job).out.split())
         for text in ("counts: split by partition", "view w: each shard computes it",
                      "comes from each shard"):
@@ -328,7 +328,9 @@ class Check(Files):
         server.args += [server.file("0.lua", PLAIN + rekeyed),
                         server.file("1.lua", 'job "r" {}\n' + windows)]
         with server:
-            until(server.trace, lambda: "[shard-outputs-late]" in server.trace())
+            until(server.trace, lambda: "shard-outputs-late" in server.get("/v1/status").body)
+            leat("retire", "r", "--data", server.data)
+            until(server.trace, lambda: "shard-outputs-late" not in server.get("/v1/status").body)
 
     def test_the_settings_file_gives_the_number(self):
         self.write(PLAIN + KEYED + COUNT)

@@ -15,6 +15,7 @@ from property_test_oracles import Failure
 SHARDS = 3  # the keys a and c, the key b, and no key. Of two shards, one would get all three keys
 SOURCE = re.compile(r'^(local \w+ = from\("(\w+)", \{)(.*)$')
 SHARD_WARNINGS = {"shard-key-differs", "shard-copy-written"}
+VIEW_CHANGES = re.compile(r'local _ = mv\w+:changes\(\):to "(mv\w+\.changes)"$')
 KEY_SCHEMA = re.compile("key_schema|key_proto")
 
 
@@ -37,6 +38,15 @@ def _ended_in_every_shard(job):
         keys = every if x.options.get("key") == "end" else [x.options.get("key")]
         ended.inputs += [x._replace(options=x.options | {"key": key}) for key in keys]
     return ended
+
+
+def _without_published_views(job):
+    """Returns the job without the outputs of its views, which with shards only queries may read."""
+    kept = copy.copy(job)
+    topics = {found[1] for found in map(VIEW_CHANGES.match, job.lines) if found}
+    kept.lines = [line for line in job.lines if not VIEW_CHANGES.match(line)]
+    kept.outputs = [o for o in job.outputs if o.name not in topics]
+    return kept
 
 
 def _text(job, promise):
@@ -80,13 +90,13 @@ def compare(engine, verdicts):
     """Runs the jobs that can be split with shards, and adds the differences to their Verdicts.
     Notes the outcome for each job in its `notes`."""
     engine = engine.with_shards(SHARDS)
-    checked = engine.codes([run_to_check(v.job) for v in verdicts])
+    checked = engine.codes([run_to_check(_without_published_views(v.job)) for v in verdicts])
     chosen, runs = [], []
     for verdict, codes in zip(verdicts, checked):
         verdict.notes["shards"] = _why_not_compared(verdict, codes) or "compared"
         if verdict.notes["shards"] != "compared":
             continue
-        job = _ended_in_every_shard(verdict.job)
+        job = _ended_in_every_shard(_without_published_views(verdict.job))
         # The changes of a window are published under its key and its start.
         if _reorders_keys(job) or _reorders_sources(job) or {"window", "changes"} <= job.used:
             job.copies = [c._replace(ordered=c.key is not None) for c in job.copies]
@@ -107,5 +117,5 @@ def compare(engine, verdicts):
         else:
             # Law 2 also compares the order of each output key, which holds only within a shard.
             law = 4 if _reorders_keys(verdict.job) or _reorders_sources(verdict.job) else 2
-            verdict.failures.extend(
-                property_test_oracles.against_itself(verdict.job, law, "shards", live, result))
+            verdict.failures.extend(property_test_oracles.against_itself(
+                _without_published_views(verdict.job), law, "shards", live, result))

@@ -267,10 +267,12 @@ class Shop(Service):
     readers = {"orders": ["billing"]}
     expiring = {"reviews": "reviews"}
     # Above the ratings, whose operators it would renumber.
-    BRANCH = """reviews:by '$key'
+    BRANCH = """reviews:by("product", "$partition")
   :aggregate { n = count(), top = max "stars" }  -- leat: allow state-without-ttl
-  :into "grades"
-query "grades" { sql = "select * from grades", merge = "select * from rows" }
+  :into "grade_parts"
+view "grades" [[ select product, sum(n) as n, max(top) as top from grade_parts group by product ]]
+  { materialized = true }
+query "grades" { sql = "select * from grades", merge = "select * from rows", page = "product" }
 """
     edits = {
         "longer-timeout": Edit(
@@ -316,7 +318,7 @@ query "grades" { sql = "select * from grades", merge = "select * from rows" }
         self.ratings, self.products = self.table("reviews/ratings"), self.table("reviews/products")
         self.mirror("orders", "id, account, price, status", self.orders)
         self.changelog("ratings", self.ratings, lambda: "n stars")
-        self.grades = self.table("reviews/grades")
+        self.grades = self.table("reviews/grades", params="?limit=2")
         read = self.grades.read
         self.grades.read = lambda machine=None: read(machine) if self.has("branch") else []
         self.sales, self.reviews = [], []
