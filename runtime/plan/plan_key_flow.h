@@ -19,7 +19,9 @@ struct key_flow {
     const char *fields[KEY_FLOW_FIELDS_MAX]; // paths of the value, such as "order.id"
     int n_fields;
     bool has_partition; // only in the second run: $partition is still that of the input record
-    bool is_replaced;   // the node is a `to` that publishes under another key
+    // These two are results of the analysis, in plan_node.key_flow.
+    bool is_replaced;     // the node is a `to` that publishes under another key
+    bool is_by_partition; // the node groups its state by $partition instead of the key
 };
 
 // One node in the analysis. `out` starts as `in`, without the fields if the operator builds a new

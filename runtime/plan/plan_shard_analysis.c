@@ -210,9 +210,10 @@ bool plan_is_broadcast_node(const struct plan *p, const struct plan_node *n)
 
 bool plan_table_is_by_partition(const struct plan *p, const struct plan_table *t)
 {
-    const struct key_flow *f = t->aggregate >= 0 ? p->nodes[t->aggregate].key_flow : NULL;
+    const struct key_flow *f =
+        t->aggregate >= 0 && t->aggregate < p->n_nodes ? p->nodes[t->aggregate].key_flow : NULL;
 
-    return f != NULL && f->part < 0;
+    return f != NULL && f->is_by_partition;
 }
 
 // Marks the sources of a node that is only right if related records have the same key.
@@ -365,6 +366,21 @@ static bool replaces_key(const struct key_flow_step *s)
     return s->in.part < 0 || (origin->kind == NODE_BY && origin->by.n > 1);
 }
 
+// Follows the key and the partition through the node, and sets its key_flow.
+static void follow_both(const struct analysis *a, int node)
+{
+    struct plan_node *n = &a->plan->nodes[node];
+    struct key_flow_step *s = &a->steps[node];
+
+    follow_key(a, a->steps, node);
+    follow_key(a, a->partitions, node);
+    s->in.is_replaced = n->kind == NODE_TO && replaces_key(s);
+    // A join by partition would miss the pairs from different partitions, with or without shards.
+    s->in.is_by_partition = s->has_keyed_state && s->in.part < 0 &&
+                            a->partitions[node].in.part >= 0 && !plan_is_stream_join(n);
+    n->key_flow = &s->in;
+}
+
 // Returns the node after which the stream's key has no longer contained the partition key.
 static const struct plan_node *where_key_is_lost(const struct analysis *a,
                                                  const struct plan_node *n)
@@ -455,9 +471,6 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
     const struct plan_node *n = s->node;
     // Such a `to` publishes a tombstone when the last row with an output key is gone.
     bool counts_rows = n->kind == NODE_TO && n->tracks_rows;
-    // The two sides of a join can have one key in different partitions of a shard.
-    bool is_by_partition = s->has_keyed_state && s->in.part < 0 &&
-                           a->partitions[node].in.part >= 0 && !plan_is_stream_join(n);
 
     warn_of_moved_rows(s);
     if (counts_rows && n->to.has_key && !key_flow_is_key(s, &n->to.key))
@@ -466,7 +479,7 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
                            "would delete a key for which another still has a row: publish it "
                            "with a job that has no shards");
     bool needs_key = s->has_keyed_state || (counts_rows && !n->to.has_key);
-    if (needs_key && s->in.part < 0 && !is_by_partition && !fail_switch("shard_any_key"))
+    if (needs_key && s->in.part < 0 && !s->in.is_by_partition && !fail_switch("shard_any_key"))
         return reject_other_key(a, n, e);
     if (needs_key || counts_rows)
         warn_of_possible_keys(a->plan, node);
@@ -478,7 +491,8 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
                   plan_node_word(n), s->foreign_key);
     }
     // An operator that is stateless or only buffers records does not care where equal keys are.
-    bool compares_keys = (s->has_keyed_state && !is_by_partition) || s->has_id_state || counts_rows;
+    bool compares_keys =
+        (s->has_keyed_state && !s->in.is_by_partition) || s->has_id_state || counts_rows;
     return compares_keys ? check_key_schemas(a, node, e) : 0;
 }
 
@@ -599,10 +613,7 @@ int plan_pass_shards(struct plan *p, struct err *e)
         if (partitioned_source(&a, i) == NULL)
             continue;
         splits = true;
-        follow_key(&a, a.steps, i);
-        follow_key(&a, a.partitions, i);
-        a.steps[i].in.is_replaced = p->nodes[i].kind == NODE_TO && replaces_key(&a.steps[i]);
-        p->nodes[i].key_flow = &a.steps[i].in;
+        follow_both(&a, i);
         rc = check_operator(&a, i, e);
         if (rc == 0)
             rc = check_tables(&a, i, e);

@@ -14,9 +14,11 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -720,12 +722,16 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
     require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
-    for (int i = 0; i < p->n_tables; i++)
-        require_level(&level, p->tables[i].n_search > 0, LEVEL_OF(SEARCH_INDEX));
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
+        require_level(&level, t->n_search > 0, LEVEL_OF(SEARCH_INDEX));
+        require_level(&level, t->select != NULL && plan_is_sharded(p), LEVEL_OF(SHARD_PARTS));
+    }
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_entity *entity = plan_node_entity(n);
 
         require_level(&level, true, n->word->level);
+        require_level(&level, n->key_flow != NULL && n->key_flow->is_by_partition,
+                      LEVEL_OF(SHARD_PARTS));
         if (entity == NULL)
             continue;
         require_level(&level, entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES),

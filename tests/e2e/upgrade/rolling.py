@@ -36,6 +36,7 @@ from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "c
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
 EDITION_5 = (ROOT / "tests/golden/edition-5.lua").read_text()
 END_USERS = (ROOT / "tests/golden/end-users.lua").read_text()
+SHARD_PARTS = (ROOT / "tests/golden/shard-parts.lua").read_text()
 ABSENT_VIEWS = (ROOT / "tests/golden/absent-views.lua").read_text()
 PREVIOUS_LEVEL, LEVEL = 2, 3
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
@@ -135,6 +136,18 @@ class OneRelease(Hosting):
         self.succeeds(first, "nodes", "raise")
         self.succeeds(first, "reload", "j")
         self.runs_edition(5)
+
+    def test_level_2_refuses_shards_with_partial_groups_or_stored_views(self):
+        self.create_replicas({"s.lua": SHARDED}, "--hold-level", "--shards", "s=2")
+        for process in self.processes:
+            process.start().terminate()
+            Path(process.data, "level").write_text("2\n")
+        self.start()
+        first = self.processes[0]
+        self.until("the shards run", lambda: first.get("/q/s/total").status == 200)
+        for part, plain in ("$partition", "$key"), ("{ materialized = true }", ""):
+            first.file("s.lua", SHARD_PARTS.replace(part, plain))
+            self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "s")
 
     def test_views_leave_the_file_only_at_level_3(self):
         def stored():

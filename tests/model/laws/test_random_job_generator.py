@@ -312,6 +312,13 @@ class Pacing(unittest.TestCase):
 
 
 class Shards(unittest.TestCase):
+    def test_a_job_with_a_materialized_view_is_compared(self):
+        some = [job for job in jobs("json", "from", "into", count=40)
+                if "materialized" in job.text()][:4]
+        verdicts = run_check_random_jobs.judge(Engine(LEAT, DIRECTORY), some)
+        self.assertEqual([v.failures for v in verdicts], [[]] * len(some))
+        self.assertIn("compared", [v.notes["shards"] for v in verdicts])
+
     def test_a_job_that_groups_by_another_key_is_refused_because_it_would_differ(self):
         engine = Engine(LEAT, DIRECTORY)
         if not engine.is_test_build:
