@@ -133,6 +133,7 @@ static int put_part(struct reader *r, const struct query_request *q, const struc
                                         .remark = bytes_str(remark),
                                         .types = query_part_types(r->ddl->edition, asked->s,
                                                                   asked->as_table, c->arena),
+                                        .page = bytes_str(c->pager ? q->named->page : NULL),
                                         .statement = buf_bytes(&statement),
                                         .cells = buf_bytes(c->cells)},
                    r->plan, out);

@@ -78,17 +78,33 @@ static int fail_for_missing(const struct merge *m, struct err *e)
     return LEAT_EAGAIN;
 }
 
+#define OTHER_QUERY "has another edition of the query, as during a reload"
+
+// Tests whether the part is one page in another order than this process merges by.
+static bool has_other_order(const struct query_part *part, const struct query_request *q)
+{
+    return part->page.n > 0 && (q->named == NULL || q->named->page == NULL ||
+                                !bytes_eq_str(part->page, q->named->page));
+}
+
 // Decodes the parts, and moves those that are merged to the front. Returns their number, or an
 // error.
-static int choose_parts(struct merge *m, struct query_part *parts, struct arena *a, struct err *e)
+static int choose_parts(struct merge *m, const struct query_request *q, struct query_part *parts,
+                        struct arena *a, struct err *e)
 {
     struct err why;
     int n = 0;
 
-    for (size_t i = 0; i < m->n; i++)
-        if (m->inputs[i].missing == NULL &&
-            query_part_read(m->inputs[i].part, a, &parts[i], &why) != 0)
+    for (size_t i = 0; i < m->n; i++) {
+        if (m->inputs[i].missing != NULL)
+            continue;
+        if (query_part_read(m->inputs[i].part, a, &parts[i], &why) != 0) {
             m->inputs[i].missing = arena_printf(a, "cannot be merged: %s", why.text);
+        } else if (has_other_order(&parts[i], q)) {
+            m->inputs[i].missing = OTHER_QUERY;
+            m->is_mixed = true;
+        }
+    }
     const struct query_part *best = majority(m, parts);
     if (best == NULL)
         return fail_for_missing(m, e);
@@ -103,7 +119,7 @@ static int choose_parts(struct merge *m, struct query_part *parts, struct arena 
             m->inputs[i].missing = arena_printf(a, "answers from version %d, and others from %d",
                                                 parts[i].version, model.version);
         else
-            m->inputs[i].missing = "has another edition of the query, as during a reload";
+            m->inputs[i].missing = OTHER_QUERY;
     }
     m->version = model.version;
     if (model.is_broadcast && !fail_switch("merge_repeats_broadcast_rows")) {
@@ -251,7 +267,7 @@ int query_merge(struct merge *m, const struct query_request *q, struct arena *a,
     struct query_part *parts = arena_zalloc(a, m->n * sizeof *parts);
     struct part_statement s;
     struct db *db = NULL;
-    int n = choose_parts(m, parts, a, e);
+    int n = choose_parts(m, q, parts, a, e);
     size_t bytes = 0;
 
     if (n < 0)

@@ -181,9 +181,11 @@ static bool is_broadcast_source(const struct plan_node *n)
     return n->kind == NODE_SOURCE && n->source.broadcast;
 }
 
+enum { PAGE_MARK = 1 };
+
 void query_part_put(const struct query_part *part, const struct plan *p, struct buf *out)
 {
-    int n_topics = p->n_broadcast_topics + (part->types.n > 0);
+    int n_topics = p->n_broadcast_topics + (part->page.n > 0) + (part->types.n > 0);
 
     put_number(out, PART_FORMAT);
     put_number(out, part->version);
@@ -199,6 +201,11 @@ void query_part_put(const struct query_part *part, const struct plan *p, struct 
     for (int i = 0; i < p->n_nodes; i++)
         if (is_broadcast_source(&p->nodes[i]))
             put_string(out, bytes_str(p->nodes[i].source.topic));
+    if (part->page.n > 0) {
+        put_number(out, (int64_t)part->page.n + 1);
+        buf_append_byte(out, PAGE_MARK);
+        buf_append_bytes(out, part->page);
+    }
     if (part->types.n > 0)
         put_string(out, part->types);
     put_string(out, part->statement);
@@ -299,6 +306,16 @@ static int finish(const struct cursor *c, struct err *e)
     return c->failed ? err_set(e, LEAT_ECORRUPT, "its rows are malformed") : 0;
 }
 
+// Removes and returns the last broadcast topic if it begins with the byte `mark`.
+static struct bytes take_marked_topic(struct query_part *part, uint8_t mark)
+{
+    int last = part->n_broadcast_topics - 1;
+
+    if (last < 0 || !bytes_starts(part->broadcast_topics[last], bytes_of(&mark, 1)))
+        return BYTES_NULL;
+    return part->broadcast_topics[--part->n_broadcast_topics];
+}
+
 int query_part_read(struct bytes encoded, struct arena *a, struct query_part *out, struct err *e)
 {
     struct cursor c = {.rest = encoded};
@@ -318,10 +335,9 @@ int query_part_read(struct bytes encoded, struct arena *a, struct query_part *ou
         arena_zalloc(a, (size_t)(out->n_broadcast_topics + 1) * sizeof *out->broadcast_topics);
     for (int i = 0; i < out->n_broadcast_topics; i++)
         out->broadcast_topics[i] = take_string(&c);
-    out->types = BYTES_NULL;
-    if (out->n_broadcast_topics > 0 &&
-        bytes_starts(out->broadcast_topics[out->n_broadcast_topics - 1], bytes_of("", 1)))
-        out->types = out->broadcast_topics[--out->n_broadcast_topics];
+    out->types = take_marked_topic(out, 0);
+    struct bytes page = take_marked_topic(out, PAGE_MARK);
+    out->page = page.n > 0 ? bytes_of(page.p + 1, page.n - 1) : BYTES_NULL;
     out->statement = take_string(&c);
     out->cells = c.rest;
     return finish(&c, e);

@@ -20,7 +20,8 @@
 //
 // `types` is optional, and is sent as the last broadcast topic. No topic has such a name, so 0.2.0
 // ignores it, and parts of both releases can be merged during a rolling upgrade. There is no other
-// room: 0.2.0 refuses another format, and compares the statements of parts byte by byte.
+// room: 0.2.0 refuses another format, and compares the statements of parts byte by byte. So `page`
+// is sent in the same way, before `types`, and begins with the byte 1.
 //
 // The cells follow row by row until the end.
 #ifndef LEAT_PROJECTIONS_QUERY_QUERY_PART_H
@@ -54,6 +55,7 @@ struct query_part {
     int n_broadcast_topics;
     struct bytes statement; // an encoded struct part_statement
     struct bytes types;     // the result of query_part_types; may be empty
+    struct bytes page;      // if the cells are only one page, the query's `page`; otherwise empty
     struct bytes cells;
 };
 

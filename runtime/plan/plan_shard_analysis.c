@@ -67,11 +67,34 @@ static int check_sources(const struct plan *p, struct err *e)
     return 0;
 }
 
+struct view_reader {
+    const char *view;
+    bool is_found;
+};
+
+static void note_view_read(void *arg, const struct fn_facts *facts)
+{
+    struct view_reader *r = arg;
+
+    r->is_found |= name_set_has(&facts->tables_read, bytes_str(r->view));
+}
+
+// ctx.db:sql may read any table, so it does not count. What it finds in a view is covered by the
+// job's promise, as with a plain view.
+static bool reads_view(const struct plan *p, struct plan_node *n, int view)
+{
+    struct view_reader r = {p->tables[view].name,
+                            plan_node_uses(n, view, TABLE_LOOKUP | TABLE_AS_OF | TABLE_WATCH)};
+
+    fn_facts_of_node(n, note_view_read, &r);
+    return r.is_found;
+}
+
 static int check_view_readers(const struct plan *p, struct err *e)
 {
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         for (int t = 0; t < p->n_tables; t++)
-            if (p->tables[t].select != NULL && plan_node_uses(n, t, TABLE_READS | TABLE_WATCH))
+            if (p->tables[t].select != NULL && reads_view(p, n, t))
                 return plan_reject(p, n->line, e,
                                    "in %s: with shards, only queries can read the materialized "
                                    "view %s, because each shard computes it from its own rows. "
@@ -349,6 +372,19 @@ static void follow_key(const struct analysis *a, struct key_flow_step *steps, in
         is_source(n) || plan_node_has(n, TRAIT_IMMEDIATE | TRAIT_LOOKS_UP) || plan_node_sorts(n);
 }
 
+// Returns whether a `to` publishes under the source's key field, after a Lua function. The analysis
+// cannot follow the field there, but few functions put another value into it.
+static bool may_keep_key(struct plan *p, const struct plan_node *to)
+{
+    struct plan_node *n = &p->nodes[to->inputs[0].node];
+    bool has_function = false;
+
+    for (; n->n_inputs > 0; n = &p->nodes[n->inputs[0].node])
+        has_function = has_function || plan_node_has_fn(n);
+    return has_function && is_source(n) && n->source.has_key && to->to.key.compiled != NULL &&
+           strcmp(key_flow_text(p, &n->source.key), key_flow_text(p, &to->to.key)) == 0;
+}
+
 // Returns whether a `to` publishes under another key than the one that chose the record's shard.
 static bool replaces_key(const struct key_flow_step *s)
 {
@@ -362,7 +398,7 @@ static bool replaces_key(const struct key_flow_step *s)
                !lineage_has_key(s->plan, n, &(struct field_use){.expr = &n->to.key, .table = -1},
                                 &s->plan->arena);
     if (n->to.has_key)
-        return !key_flow_is_key(s, &n->to.key);
+        return !key_flow_is_key(s, &n->to.key) && !may_keep_key(s->plan, n);
     return s->in.part < 0 || (origin->kind == NODE_BY && origin->by.n > 1);
 }
 

@@ -19,6 +19,7 @@
 #include "runtime/plan/editions/editions.h"
 #include "scripts/code_items.h"
 #include "scripts/host/context.h"
+#include "scripts/host/read_settings.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "runtime/plan/job_permissions.h"
 #include "runtime/plan/plan_errors.h"
@@ -243,6 +244,26 @@ static int choose_version(const struct script *s, struct plan *p, struct err *e)
     return 0;
 }
 
+// Reports the entries of lists that the prelude has not read: as an error, or else as warnings.
+static int report_ignored_entries(lua_State *L)
+{
+    struct plan_loader *r = lua_touserdata(L, 1);
+
+    host_push_key(L, KEY_PLAN);
+    for (int i = 1, n = read_list(r, lua_gettop(L), "ignored"); i <= n; i++) {
+        (void)lua_rawgeti(L, -1, i);
+        int line = (int)read_int(r, lua_gettop(L), "line", 0);
+        const char *text = read_text(r, lua_gettop(L), "text");
+
+        if (plan_follows(r->plan, RULE_WHOLE_LISTS))
+            return luaL_error(L, "%s:%d: %s", r->plan->file, line, text);
+        plan_warn(r->plan, CODE("list-entry-ignored"), line, "%s", text);
+        lua_pop(L, 1);
+    }
+    read_list_end(r);
+    return 0;
+}
+
 static int load_other(const struct plan *p, struct bytes code, int edition, struct plan **out,
                       struct err *e)
 {
@@ -280,6 +301,9 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         choose_edition(p, &o->editions);
         rc = choose_version(s, p, e);
     }
+    if (rc == 0)
+        rc = host_run(&s->host, report_ignored_entries, &(struct plan_loader){s->host.L, s, p}, 0,
+                      e);
     if (rc == 0 && (!o->outline || o->gathers_schemas))
         rc = subjects_find(s, o, p, e);
     if (rc == 0 && !o->outline) {

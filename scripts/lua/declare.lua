@@ -231,9 +231,11 @@ stored.__call = function(h, written)
     local ms = duration(line, "table", o.history)
     t.history = type(o.history) == "number" and ms .. "ms" or o.history
   end
-  for i, sql in ipairs(own_option(line, "table", o, "index", "table") or {}) do
-    t.index[i] = { sql = text(line, "index", "each index", sql), line = line }
+  local indexes, n = own_option(line, "table", o, "index", "table") or {}, 0
+  for i, sql in ipairs(indexes) do
+    n, t.index[i] = i, { sql = text(line, "index", "each index", sql), line = line }
   end
+  check_list(line, "index", indexes, n)
   plan.tables[data[h].index] = t
   return h
 end
@@ -498,6 +500,7 @@ local function complete_errors(line, errors, o)
   if own_option(line, "errors", o, "retry", "table") then
     errors.retry = {}
     for i, s in ipairs(o.retry) do errors.retry[i] = { wait = duration(line, "errors", s) } end
+    check_list(line, "errors", o.retry, #errors.retry)
   end
 end
 

@@ -15,7 +15,7 @@ local host, words = ...
 local file, line_now = host.file, host.line
 local data = {}
 local plan = {
-  nodes = {}, tables = {}, views = {}, queries = {}, tests = {}, table_by_name = {},
+  nodes = {}, tables = {}, views = {}, queries = {}, tests = {}, table_by_name = {}, ignored = {},
 }
 local loading = true
 
@@ -120,13 +120,33 @@ local function positive(line, word, n)
   return n
 end
 
+-- Notes the first entry of the list t that is not among the n that were read. Whether that is an
+-- error depends on the edition, which is chosen later (host/script.c).
+local function check_list(line, word, t, n, advice)
+  local function note(entry)
+    plan.ignored[#plan.ignored + 1] = { line = line, text = string.format(
+        "in %s: %s has no effect: %s", word, entry, advice or "a list has no names and no nil") }
+  end
+  if not pcall(sandbox_pairs, t) then return note "an entry of the list" end
+  for k, v in pairs(t) do
+    if type(k) == "string" and not (k == "n" and v == n) then -- table.pack sets n
+      return note(string.format("the entry '%s'", k))
+    elseif type(k) ~= "string" and (k < 1 or k > n) then
+      return note(string.format("entry %d", k))
+    end
+  end
+end
+
 -- Converts a string to an expression, a function to a reference, and other values to constants.
 -- { "price * ?", factor } is an expression with its bound values, written as a single value.
 local expression
 function expression(line, word, e, ...)
   local kind = type(e)
   if kind == "table" and e ~= null and not data[e] and type(e[1]) == "string" then
-    return expression(line, word, table.unpack(e, 1, e.n or #e)) -- { "price * ?", factor }
+    check_list(line, word, e, math.type(e.n) and e.n or #e,
+        word == "by" and 'write a key of several parts as :by("a", "b"), and name a part with :set'
+        or 'this table is one expression with its values, as in { "price * ?", factor }')
+    return expression(line, word, table.unpack(e, 1, e.n or #e))
   end
   if kind == "string" then
     return { text = e, binds = { n = select("#", ...), ... }, line = line }

@@ -26,7 +26,10 @@ convert.flag, convert.value = convert.number, convert.number
 
 function convert.exprs(line, word, s, first, ...)
   local all, n = { first, ... }, select("#", ...) + 1
-  if type(first) == "table" and not s.spread then all, n = first, #first end
+  if type(first) == "table" and not s.spread then
+    all, n = first, #first
+    check_list(line, word, all, n)
+  end
   local list = {}
   for i = 1, n do list[i] = { expr = expression(line, word, all[i]) } end
   if n == 0 then fail(line, "in %s: %s has no expressions", word, s.name) end

@@ -134,6 +134,7 @@ local function join_stream(line, d, other, s, o)
   if type(o.within) ~= "table" or #o.within ~= 2 then
     fail(line, "in join: within = {\"-1m\", \"30m\"} is missing: right time - left time")
   end
+  check_list(line, "join", o.within, 2)
   s.with = "stream"
   s.lo, s.hi = signed_duration(line, o.within[1]), signed_duration(line, o.within[2])
   return node("join", line, s, input(d), input(other))
@@ -180,6 +181,7 @@ local function match_case(line, type_name, action)
     c.run = host.fn(action)
   elseif type(action) == "table" and not data[action] then
     for _, a in ipairs(action) do add(a) end
+    check_list(line, "match", action, #c.actions)
   else
     add(action)
   end

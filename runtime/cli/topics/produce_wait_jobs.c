@@ -12,6 +12,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/broker/metadata/metadata_peek.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"
@@ -65,6 +66,18 @@ static struct query_reader *open_reader(const struct shard_range *all,
     return NULL;
 }
 
+static bool is_retired(const struct produce_wait *w, const char *job)
+{
+    SCOPED(arena_deinit) struct arena a = {0};
+    struct shard_range all = shard_range_all(w->data_dir, job);
+    struct job_roles roles = {0};
+
+    // Of a replicated job, this process may have the directories of only some shards.
+    for (int i = 0; i < all.count && roles.retired == 0; i++)
+        job_roles_read(w->data_dir, shard_range_instance(&all, i, &a), &roles);
+    return roles.retired != 0;
+}
+
 static void add(struct produce_wait *w, const char *job)
 {
     struct shard_range all = shard_range_all(w->data_dir, job);
@@ -107,7 +120,8 @@ int produce_wait_begin(struct produce_wait *w, struct err *e)
     SCOPED(arena_deinit) struct arena a = {0};
 
     for (const char **job = job_names(w->data_dir, &a); rc == 0 && *job != NULL; job++)
-        add(w, *job);
+        if (!is_retired(w, *job))
+            add(w, *job);
     return rc;
 }
 

@@ -606,6 +606,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
                                  "the server numbers it, and decides how to deploy each edit",
                                  false, line_unknown},
+    // A job that the rule would refuse has the warning list-entry-ignored.
+    [RULE_WHOLE_LISTS] = {"whole-lists", 5,
+                          "an entry of a list that has a name or follows a nil is ignored",
+                          "it is an error", false, line_unknown},
     // The rule changes what other programs see, and none of a job's results.
     [RULE_TYPED_COLUMNS] = {"typed-columns", 5, "a column that takes any value has the type ANY",
                             "in a new table it has the type of its values, or none", false,

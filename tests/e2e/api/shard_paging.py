@@ -88,6 +88,16 @@ class Pages(Case):
         foreign = self.get("/q/j/computed?limit=3").headers["Leat-Next"]
         self.assertEqual(self.get(f"/q/j/table?limit=3&after={foreign}").status, 400)
 
+    def test_an_export_has_all_rows_and_a_page_has_its_default_size(self):
+        rows = [{"id": i} for i in range(450)]
+        s = self.serve(query("q", "select id from t", "select * from rows", "id"), rows, *SHARDS)
+        first = self.get("/q/j/q")
+        self.assertEqual(first.json, rows[:100])
+        self.assertEqual(self.get("/q/j/q.json").json, rows)
+        self.assertEqual(self.get(f"/q/j/q.json?after={first.headers['Leat-Next']}").json,
+                         rows[100:])
+        self.assertEqual(json.loads(s.leat("query", "j", "q", "--all", "--json").out), rows)
+
     def other_merges(self, fail=""):
         """Returns the merges that need all rows and have wrong pages."""
         ids = range(len(ROWS))

@@ -115,5 +115,19 @@ class Cost(unittest.TestCase):
         self.assertLess(many, few * 30)
 
 
+class RetiredJobs(unittest.TestCase):
+    def test_produce_does_not_wait_for_them(self) -> None:
+        server = Server("--topic", "in=2", "--shards", "split=2", command="run")
+        for job in "kept", "plain", "split":
+            server.args.append(server.file(f"{job}.lua", f'job "{job}" {{}} from "in" :to "{job}"'))
+        with server:
+            server.settled("kept")
+            for job in "plain", "split":
+                server.settled(job)
+                leat("retire", job, "--data", server.data)
+            said = server.leat("produce", "in", "--wait", "--data", server.data, stdin="{}").out
+        self.assertEqual([job for job in ("kept", "plain", "split") if job in said], ["kept"])
+
+
 if __name__ == "__main__":
     main()

@@ -303,6 +303,7 @@ class Check(Files):
     def test_a_new_key_gets_a_warning_if_another_job_uses_event_time(self):
         rekeyed, windows = KEYED + ' :to("u", { key = "city" })', 'from "u"' + FINAL + ' :to "w"'
         changes = ROWS + KEYED + " :into(rows) rows:changes()"
+        mapped = KEYED + " :map(function(v) return { k = v.k, city = v.city } end)"
 
         def check(writer, reader=windows, shards=2, edition=5, code=0):
             self.write(f'job "j" {{ edition = {edition}, shards = "by key" }}\n{writer}',
@@ -314,12 +315,15 @@ class Check(Files):
 
         for writer in (rekeyed, KEYED + ' :by "city" :to "u"', KEYED + ' :by("k", "city") :to "u"',
                        KEYED + ' :map(function(v, ctx) ctx:emit(v, { key = v.x }) end) :to "u"',
+                       mapped + ' :to("u", { key = "city" })',
+                       KEYED + ' :set { k = "city" } :to("u", { key = "k" })',
                        changes + ' :where "n > 0" :to("u", { key = "n" })'):
             self.assertIn("[shard-outputs-late]", check(writer, code=1), writer)
         self.assertIn("0.lua:2: in to: all shards write each partition of topic u, because it gets "
                       "another key, so aggregate on line 2 of job r", check(rekeyed, edition=4))
         for writer in (KEYED + ' :to "u"', KEYED + ' :by "city" :to("u", { key = "k" })',
                        KEYED + ' :by "k" :to "u"', changes + ' :to "u"',
+                       mapped + ' :to("u", { key = "k" })',
                        rekeyed + " -- leat: allow shard-outputs-late"):
             self.assertNotIn("warning", check(writer))
         self.assertNotIn("warning", check(rekeyed, 'from "u" :to "w"'))
@@ -429,6 +433,17 @@ class Tests(Files):
               t:query("parts", {}, { { n = 1 }, { n = 2 } })
               t:rows("select n from total", { { n = 3 } })
             end)""")
+
+    def test_a_job_with_a_materialized_view_may_use_sql(self):
+        job = ROWS + VIEW + KEYED + """ :map(function(x, ctx)
+              ctx.db.rows:put { k = x.k, n = x.n }
+              return ctx.db:sql("select n from rows where k = ?", x.k)[1]
+            end) :to "out"
+            """
+        self.leat("test", PROMISE + job + SEND + """test("x", function(t)
+            send(t, "a", 1) send(t, "d", 2) t:expect("out", { { n = 1 }, { n = 2 } })
+            t:rows("select sum(n) as n from v", { { n = 3 } }) end)""")
+        self.assertIn('shards = "by key"', self.leat("check", PLAIN + job, code=1).err)
 
     def test_the_order_within_a_shard_is_still_checked(self):
         done = self.leat("test", PLAIN + KEYED + ' :to "out"\n' + SEND + """test("x", function(t)

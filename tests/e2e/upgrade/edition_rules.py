@@ -178,6 +178,7 @@ ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "strict-warnings": "tests/e2e/cli/strict_warnings.py",
              "timeout-status": "tests/e2e/api/timeouts.py",
              "typed-columns": "tests/e2e/jobs/typed_columns.py",
+             "whole-lists": "tests/e2e/upgrade/edition_rules.py",
              "money-amounts": "tests/e2e/upgrade/stored_editions.py",
              "steady-expiry": "tests/e2e/jobs/commit_pacing.py",
              "string-arithmetic": "tests/e2e/upgrade/edition_rules.py",
@@ -221,6 +222,38 @@ class Rules(unittest.TestCase):
                     t:send("in", {{ x = 2 }}, {{ key = "a" }})
                     t:parked {{ {{ class = "{kind}" }}, {"" if passes else "{}"} }}"""
                 run("test", job(body, test, settings), "--edition", edition)
+
+    def test_whole_lists_refuse_an_entry_that_was_ignored(self):
+        """The rule is whole-lists."""
+        out, put = ' :to "out"', 'rows:put { id = "id" }'
+        for text, entry in (
+                (job('from "in" :by { "a", x = "b" }' + out), "in by: the entry 'x'"),
+                (job('from "in" :by { "a", n = "1" }' + out), "in by: the entry 'n'"),
+                (job('from "in" :where { "a > ?", 1, x = 2 }' + out), "in where: the entry 'x'"),
+                (job('from "in" :where { "a", [true] = 2 }' + out), "in where: an entry"),
+                (job('from "in" :dedupe { by = { "a", x = "b" }, within = "1h" }' + out),
+                 "in dedupe: the entry 'x'"),
+                (job('from "in" :join(from "u", { as = "u", within = { 0, 9, grace = "1s" } })'
+                     + out), "in join: the entry 'grace'"),
+                (job(f'from "in" :match "t" {{ A = {{ {put}, B = function() end }} }}'),
+                 "in match: the entry 'B'"),
+                (job(f'from "in" :match "t" {{ A = {{ {put}, nil, function() end }} }}'),
+                 "in match: entry 3"),
+                (job('table "u" "id any primary key" { index = { unique = "id" } }'
+                     ' from "in"' + out),
+                 "in index: the entry 'unique'"),
+                (job('from "in"' + out, settings='errors = { retry = { "1s", times = 3 } }'),
+                 "in errors: the entry 'times'")):
+            with self.subTest(text):
+                warned = run("check", text, "--edition", 4).out
+                self.assertRegex(" ".join(warned.split()), entry + r".*\[list-entry-ignored\]")
+                self.assertRegex(run("check", text, "--edition", 5, code=1).err,
+                                 r"job.lua:\d: " + entry)
+        by_a = job('from "in" :by { "a", x = "b" } :select { k = "$key" }' + out,
+                   't:send("in", { a = 1, b = 2 }) t:expect("out", { { k = 1 } })')
+        run("test", by_a, "--edition", 4)
+        run("check", job('from "in" :where(table.pack("a == ? or b == ?", 1, 2))' + out),
+            "--edition", 5)
 
     def test_string_arithmetic_is_an_error(self):
         body = """local one = "1" + 0

@@ -341,6 +341,25 @@ class PreviousRelease(Hosting):
                 leat(*words, "--data", follower.data)
         self.assertIn("events", command(follower, "inputs", "p").out)
 
+    def test_both_releases_merge_pages_of_an_old_and_a_new_owner(self):
+        def keys(process):
+            found, after = [], ""
+            while (page := process.get(f"/q/s/keys?limit=3&after={after}")).status == 200:
+                found += [row["key"] for row in page.json]
+                if not (after := page.headers.get("Leat-Next")):
+                    return found
+            return None
+
+        self.create_replicas({"s.lua": SHARDED + """query "keys" { page = "key desc",
+            sql = "select key from counts", merge = "select * from rows" }"""}, "--shards", "s=2")
+        install(self.processes[0], os.environ["LEAT_BEFORE"])
+        self.start()
+        wanted = [f"k{i}" for i in range(29, 9, -1)]
+        self.broker().produce("keyed", *({"k": k} for k in wanted), key="k")
+        self.until("each has a shard", lambda: self.group.owner("s", 0) != self.group.owner("s", 1))
+        for process in self.processes:
+            self.until("it has all pages", lambda process=process: keys(process) == wanted)
+
     def test_three_nodes(self):
         self.assertIn("install leat 0.4.0", self.upgrade(self.create_cluster).refused())
 

@@ -88,7 +88,7 @@ static void a_truncated_part_is_not_merged(void **state)
     failpoint_arm(NULL);
 }
 
-static void put_part(int version, struct buf *out)
+static void put_part(int version, const char *page, struct buf *out)
 {
     struct query_request q = {.sql = BYTES_LIT("select 5 as n, 'x' as t"),
                               .merge = BYTES_LIT("select sum(n) from rows")};
@@ -104,6 +104,7 @@ static void put_part(int version, struct buf *out)
     query_part_put_statement(&q, s, (enum part_collation[2]){0}, (const char *[]){"n", "t"},
                              (const struct column *[]){NULL, NULL}, &statement);
     query_part_put(&(struct query_part){.version = version,
+                                        .page = bytes_str(page),
                                         .statement = buf_bytes(&statement),
                                         .cells = buf_bytes(&cells)},
                    &(struct plan){0}, out);
@@ -121,8 +122,8 @@ static void the_majority_decides_and_damage_is_reported(void **state)
     struct err e = {0};
 
     (void)state;
-    put_part(1, &old);
-    put_part(2, &new);
+    put_part(1, NULL, &old);
+    put_part(2, NULL, &new);
     struct merge_input inputs[] = {{.part = buf_bytes(&old)},
                                    {.part = buf_bytes(&new)},
                                    {.part = buf_bytes(&new)},
@@ -145,6 +146,31 @@ static void the_majority_decides_and_damage_is_reported(void **state)
     arena_deinit(&a);
 }
 
+// During a reload, the process that merges may have another `page` than a shard, or none.
+static void a_page_is_merged_only_in_its_own_order(void **state)
+{
+    const char *const orders[] = {"n", "n desc", NULL};
+    struct buf all = BUF_EMPTY, page = BUF_EMPTY;
+    struct query_answer out;
+    struct arena a = {0};
+    struct err e = {0};
+
+    (void)state;
+    put_part(1, NULL, &all);
+    put_part(1, "n", &page);
+    for (size_t i = 0; i < ARRAY_LEN(orders); i++) {
+        struct merge_input inputs[] = {{.part = buf_bytes(&all)}, {.part = buf_bytes(&page)}};
+        struct merge m = {.inputs = inputs, .n = ARRAY_LEN(inputs)};
+        struct query_request q = {.named = &(struct plan_query){.name = "q", .page = orders[i]}};
+
+        assert_int_equal(query_merge(&m, &q, &a, &out, &e), i == 0 ? 0 : LEAT_EAGAIN);
+        assert_true(i == 0 ? out.cells[0].i == 10 : m.is_mixed);
+    }
+    buf_deinit(&all);
+    buf_deinit(&page);
+    arena_deinit(&a);
+}
+
 int suite_query_merge(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +178,7 @@ int suite_query_merge(void)
         cmocka_unit_test(a_long_union_becomes_the_commits),
         cmocka_unit_test(a_truncated_part_is_not_merged),
         cmocka_unit_test(the_majority_decides_and_damage_is_reported),
+        cmocka_unit_test(a_page_is_merged_only_in_its_own_order),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
