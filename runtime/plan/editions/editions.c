@@ -14,9 +14,11 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -604,6 +606,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
                                  "the server numbers it, and decides how to deploy each edit",
                                  false, line_unknown},
+    // A job that the rule would refuse has the warning list-entry-ignored.
+    [RULE_WHOLE_LISTS] = {"whole-lists", 5,
+                          "an entry of a list that has a name or follows a nil is ignored",
+                          "it is an error", false, line_unknown},
     // The rule changes what other programs see, and none of a job's results.
     [RULE_TYPED_COLUMNS] = {"typed-columns", 5, "a column that takes any value has the type ANY",
                             "in a new table it has the type of its values, or none", false,
@@ -720,12 +726,16 @@ int plan_feature_level(const struct plan *p)
     require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
     require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
     require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
-    for (int i = 0; i < p->n_tables; i++)
-        require_level(&level, p->tables[i].n_search > 0, LEVEL_OF(SEARCH_INDEX));
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
+        require_level(&level, t->n_search > 0, LEVEL_OF(SEARCH_INDEX));
+        require_level(&level, t->select != NULL && plan_is_sharded(p), LEVEL_OF(SHARD_PARTS));
+    }
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_entity *entity = plan_node_entity(n);
 
         require_level(&level, true, n->word->level);
+        require_level(&level, n->key_flow != NULL && n->key_flow->is_by_partition,
+                      LEVEL_OF(SHARD_PARTS));
         if (entity == NULL)
             continue;
         require_level(&level, entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES),
