@@ -437,6 +437,17 @@ static void join_shrink(struct operator *o, size_t bytes)
         queue_shrink(&((struct join *)o)->queue, bytes);
 }
 
+static bool join_overflows(struct operator *o)
+{
+    return of_streams(o) && waiting_overflows(&((struct join *)o)->buffer);
+}
+
+static int join_spill(struct operator *o, bool first, struct err *e)
+{
+    (void)first;
+    return waiting_spill(&((struct join *)o)->buffer, e);
+}
+
 static void join_close(struct operator *o)
 {
     struct join *j = (struct join *)o;
@@ -469,6 +480,8 @@ static const struct operator_type operator_join = {
     .aborted = join_aborted,
     .held = join_held,
     .shrink = join_shrink,
+    .overflows = join_overflows,
+    .spill = join_spill,
     .conditions = join_streams_conditions,
     .close = join_close,
 };

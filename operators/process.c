@@ -549,6 +549,16 @@ static void process_shrink(struct operator *o, size_t bytes)
     keyed_shrink(&((struct process *)o)->keyed, bytes);
 }
 
+static bool process_overflows(struct operator *o)
+{
+    return keyed_overflows(&((struct process *)o)->keyed);
+}
+
+static int process_spill(struct operator *o, bool first, struct err *e)
+{
+    return keyed_spill(&((struct process *)o)->keyed, first, e);
+}
+
 static void process_close(struct operator *o)
 {
     struct process *p = (struct process *)o;
@@ -586,6 +596,8 @@ static const struct operator_type operator_process = {
     .aborted = process_aborted,
     .held = process_held,
     .shrink = process_shrink,
+    .overflows = process_overflows,
+    .spill = process_spill,
     .conditions = process_conditions,
     .close = process_close,
 };

@@ -293,6 +293,17 @@ static void sort_shrink(struct operator *o, size_t bytes)
     waiting_shrink(buffer_of(o), bytes);
 }
 
+static bool sort_overflows(struct operator *o)
+{
+    return waiting_overflows(buffer_of(o));
+}
+
+static int sort_spill(struct operator *o, bool first, struct err *e)
+{
+    (void)first;
+    return waiting_spill(buffer_of(o), e);
+}
+
 static void sort_close(struct operator *o)
 {
     waiting_close(buffer_of(o));
@@ -314,6 +325,8 @@ static const struct operator_type operator_sort = {
     .aborted = sort_aborted,
     .held = sort_held,
     .shrink = sort_shrink,
+    .overflows = sort_overflows,
+    .spill = sort_spill,
     .close = sort_close,
 };
 

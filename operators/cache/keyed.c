@@ -9,10 +9,10 @@
 // is KEYED_NEVER, where the index itself never looks. Invariants of every commit:
 //
 //   1. Without the marker, a key's timer has an index row, or waits for a parked record.
-//   2. With the marker, all keys fit in memory. They are loaded together, and none is evicted.
+//   2. With the marker, all keys are loaded together before any is used, and none is evicted.
 //
-// When memory runs short or a record is parked, a flush writes the missing index rows and deletes
-// the marker.
+// When a record is parked, a flush writes the missing index rows and deletes the marker. When
+// memory runs short, several flushes do that, or keyed_spill if the keys are too many to load.
 //
 // Undo restores the body. An entry that a failed record has read stays in the cache.
 #include "operators/cache/keyed.h"
@@ -282,7 +282,7 @@ static void clear(struct keyed *k)
     dueindex_forget(&k->deadlines);
     keyed_deadlines_forget(k);
     spill_filter_clear(&k->evicted);
-    k->loaded = k->whole = k->filtered = k->marked = k->index_noted = false;
+    k->loaded = k->whole = k->filtered = k->marked = k->indexing = k->index_noted = false;
 }
 
 struct state_key keyed_marker_key(struct keyed *k)
@@ -294,48 +294,105 @@ struct state_key keyed_marker_key(struct keyed *k)
     return (struct state_key){.window = KEYED_NEVER, .window_end = KEYED_NEVER, .parts = parts};
 }
 
-// Adds a stored key to the cache, or stops the scan. A corrupt row is left to the record that uses
-// it, unless the marker requires all rows.
-static int load_row(void *arg, const struct state_key *key, struct bytes row)
-{
-    struct keyed *k = arg;
-    struct keyed_entry *x;
-    int rc;
+struct key_loading {
+    struct keyed *k;
+    size_t bytes_max;
+};
 
-    if (!k->marked && k->cache.bytes + row.n > operator_memory_limit(k->op, PRELOAD_BYTES))
-        return 1;
-    arena_reset(&k->arena);
-    if (keyed_encode(&k->scratch, key->parts, k->n_key, NULL) != 0)
-        return 1;
-    x = entry_new(k, buf_bytes(&k->scratch), key->parts, &k->arena);
-    rc = entry_parse(k, x, row, NULL);
-    if (rc == 0)
-        entry_add(k, x);
-    else
-        entry_free(k, x);
-    return rc != 0;
+enum { LOAD_FULL = 1, LOAD_CORRUPT }; // the reasons to stop a scan
+
+static int corrupt_state(struct err *e)
+{
+    return err_set(e, LEAT_ECORRUPT, "the state of a key is corrupt: it was not written by leat");
 }
 
-// Fills the empty cache with all keys, if the marker demands it or they are few.
-static int load(struct keyed *k, struct err *e)
+// Adds a stored key to the cache, or stops the scan. A corrupt row is left to the record that uses
+// it, unless the marker requires all rows. keyed_spill needs only the keys that lack an index row.
+static int load_row(void *arg, const struct state_key *key, struct bytes row)
+{
+    const struct key_loading *l = arg;
+    struct keyed *k = l->k;
+
+    if (k->cache.bytes + (k->indexing ? 0 : row.n) > l->bytes_max)
+        return LOAD_FULL;
+    arena_reset(&k->arena);
+    if (keyed_encode(&k->scratch, key->parts, k->n_key, NULL) != 0)
+        return LOAD_CORRUPT;
+
+    struct keyed_entry *x = entry_new(k, buf_bytes(&k->scratch), key->parts, &k->arena);
+    int rc = entry_parse(k, x, row, NULL);
+
+    if (rc != 0 || (k->indexing && x->next >= x->rows.timer_at)) {
+        set_next(k, x, KEYED_NEVER);
+        entry_free(k, x);
+        return rc != 0 ? LOAD_CORRUPT : 0;
+    }
+    entry_add(k, x);
+    if (k->indexing)
+        keyed_list_dirty(k, x);
+    return 0;
+}
+
+static int read_marker(struct keyed *k, struct err *e)
 {
     const struct states_ops *ops = run_states(k->op->run)->ops;
     struct state_key marker = keyed_marker_key(k);
     int rc = ops->get(k->timers.rows, &marker, &k->arena, &(struct bytes){0}, e);
 
+    return rc == 1 && fail_switch("keyed_ignores_marker") ? 0 : rc;
+}
+
+// Fills the empty cache with all keys, if the marker demands it or they are few. Returns LOAD_FULL,
+// and leaves the cache empty, if the marker demands more than `bytes`.
+static int load_within(struct keyed *k, size_t bytes, struct err *e)
+{
+    int rc = read_marker(k, e);
+    struct key_loading l = {k, rc == 1 ? bytes : operator_memory_limit(k->op, PRELOAD_BYTES)};
+
     ASSERT(k->cache.entries.n == 0);
-    k->marked = rc == 1 && !fail_switch("keyed_ignores_marker");
+    k->marked = rc == 1;
     if (rc >= 0 && (k->marked || (k->fast && !k->outgrown && !operator_may_defer(k->op)))) {
-        rc = ops->scan(k->state, 0, 1, load_row, k, e);
+        rc = run_states(k->op->run)->ops->scan(k->state, 0, 1, load_row, &l, e);
         k->whole = k->filtered = rc == 0;
         k->outgrown = rc > 0;
     }
-    if (rc >= 0 && k->marked && !k->whole)
-        rc = err_set(e, LEAT_ECORRUPT, "the state of a key is corrupt: it was not written by leat");
+    if (rc > 0)
+        rc = !k->marked ? 0 : rc == LOAD_CORRUPT ? corrupt_state(e) : rc;
     k->loaded = true;
-    if (rc < 0)
+    if (rc != 0)
         clear(k);
-    return rc < 0 ? rc : 0;
+    return rc;
+}
+
+static int load(struct keyed *k, struct err *e)
+{
+    return load_within(k, SIZE_MAX, e);
+}
+
+// An error is left to the first use, which meets it again.
+bool keyed_overflows(struct keyed *k)
+{
+    struct err e = {0};
+
+    return !k->loaded && read_marker(k, &e) == 1 &&
+           load_within(k, operator_load_limit(k->op), &e) == LOAD_FULL;
+}
+
+int keyed_spill(struct keyed *k, bool first, struct err *e)
+{
+    const struct states_ops *ops = run_states(k->op->run)->ops;
+    struct key_loading l = {k, operator_spill_limit(k->op)};
+
+    clear(k);
+    k->loaded = k->marked = k->indexing = true;
+
+    int stop = ops->scan_on(k->state, first, load_row, &l, e);
+    int rc = stop < 0 ? stop : stop == LOAD_CORRUPT ? corrupt_state(e) : keyed_flush(k, e);
+    struct state_key marker = keyed_marker_key(k);
+
+    if (rc != 0 || stop == LOAD_FULL)
+        return rc != 0 ? rc : 1;
+    return ops->del(k->timers.rows, &marker, e);
 }
 
 static int undefer(struct keyed *k, struct keyed_entry *x, struct err *e)

@@ -84,6 +84,7 @@ struct keyed {
     bool loaded;            // whether the marker has been read, and `whole` is known
     bool whole;             // whether every stored key is in the cache
     bool marked;            // whether the marker row exists: timers may lack index rows (keyed.c)
+    bool indexing;          // whether timers get index rows although the marker still exists
     bool pressed;           // whether the marker has prevented an eviction since the last commit
     bool outgrown;          // whether the keys were too many to preload; an abort keeps this
     bool filtered;          // whether every stored key is in the cache or in `evicted`
@@ -149,5 +150,7 @@ void keyed_committed(struct keyed *k);
 void keyed_aborted(struct keyed *k);
 size_t keyed_held(const struct keyed *k);
 void keyed_shrink(struct keyed *k, size_t bytes);
+bool keyed_overflows(struct keyed *k);
+int keyed_spill(struct keyed *k, bool first, struct err *e) LEAT_CHECKED;
 
 #endif

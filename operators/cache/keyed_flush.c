@@ -18,10 +18,12 @@
 #if LEAT_TESTING
 #define RESIDENT_BYTES ((size_t)64 * 1024) // the most memory that keys may take under the marker
 #define REWRITE_ROWS 2 // the fewest changed rows for which the table is rewritten
+#define SPILL_KEYS 4096 // the most unchanged keys that one flush indexes for lack of memory
 #define INDEX_ROWS 5   // the most index rows that are sorted together
 #else
 #define RESIDENT_BYTES JOB_CACHE_BYTES
 #define REWRITE_ROWS 256
+#define SPILL_KEYS 65536
 #define INDEX_ROWS 65536
 #endif
 #define BATCH_ROWS 128
@@ -151,7 +153,7 @@ static int write_timer(struct keyed *k, struct keyed_entry *x, struct index_rows
 {
     int rc;
 
-    if (k->marked || x->next >= x->rows.timer_at)
+    if ((k->marked && !k->indexing) || x->next >= x->rows.timer_at)
         return 0;
     rc = drop_row(&k->timers, x, &x->rows.timer_at, e);
     if (rc == 0)
@@ -238,27 +240,44 @@ static int write_rows(struct keyed *k, struct keyed_entry *x, struct batch *batc
     return rc;
 }
 
+// Has the flush write up to `most` more keys that lack an index row. Returns true if that is all.
+static bool list_unindexed(struct keyed *k, size_t most)
+{
+    void *c;
+
+    for (size_t i = 0; hashmap_next(&k->cache.entries, &i, NULL, &c);) {
+        struct keyed_entry *x = entry_of(c);
+
+        if (x->next >= x->rows.timer_at || x->rows.dirty || fail_switch("keyed_skips_index"))
+            continue;
+        if (most-- == 0)
+            return false;
+        keyed_list_dirty(k, x);
+    }
+    return true;
+}
+
 // Writes or deletes the marker. `live` is the memory of the keys that stay after the commit.
 static int write_marker(struct keyed *k, size_t live, struct err *e)
 {
     const struct states_ops *ops = run_states(k->op->run)->ops;
     bool has_timers = due_queue_count(&k->queue) > 0;
     bool wanted = k->fast && k->whole && !k->pressed && has_timers &&
-                  live <= operator_memory_limit(k->op, RESIDENT_BYTES) &&
+                  live <= operator_resident_limit(k->op, RESIDENT_BYTES) &&
                   !operator_may_defer(k->op);
-    void *c;
     struct state_key marker;
 
-    if (wanted == k->marked)
+    k->indexing = k->marked && !wanted && has_timers &&
+                  !list_unindexed(k, operator_may_defer(k->op) ? SIZE_MAX : SPILL_KEYS);
+    if (k->indexing)
+        operator_spills_more(k->op);
+    if (wanted == k->marked || k->indexing)
         return 0;
     run_undo_bytes(k->op->run, &k->marked, sizeof(k->marked));
     k->marked = wanted;
     marker = keyed_marker_key(k);
     if (wanted)
         return ops->put(k->timers.rows, &marker, NULL, BYTES_LIT("x"), e);
-    for (size_t i = 0; has_timers && hashmap_next(&k->cache.entries, &i, NULL, &c);)
-        if (entry_of(c)->next < entry_of(c)->rows.timer_at && !fail_switch("keyed_skips_index"))
-            keyed_list_dirty(k, entry_of(c));
     return ops->del(k->timers.rows, &marker, e);
 }
 

@@ -542,6 +542,7 @@ struct loading {
     struct block_rows rows;
     struct buf flags; // the flags of the last piece
     int64_t last_seq;
+    size_t bytes_max;
     struct err *err;
 };
 
@@ -615,6 +616,8 @@ static int load_piece(void *arg, const struct state_key *row, struct bytes blob)
             return damaged(l->err);
     if (parts[PART_PIECE].i == 0 && parts[PART_SIDE].i < SIDES) {
         finish_block(l);
+        if (record_blocks_held(l->blocks) > l->bytes_max)
+            return 1;
         l->rows = (struct block_rows){
             .time = row->window, .seq = parts[PART_NUMBER].i, .side = (int)parts[PART_SIDE].i};
         l->last_seq = l->rows.seq - 1;
@@ -631,10 +634,10 @@ static int load_piece(void *arg, const struct state_key *row, struct bytes blob)
     return rc;
 }
 
-int record_blocks_load(struct record_blocks *b, struct err *e)
+int record_blocks_load(struct record_blocks *b, size_t bytes, struct err *e)
 {
     struct run *run = b->lanes->op->run;
-    struct loading l = {.blocks = b, .err = e};
+    struct loading l = {.blocks = b, .bytes_max = bytes, .err = e};
 
     ASSERT(b->n_blocks == 0 && b->lanes->known);
     int rc = run_number_get(run, NUMBER(BUFFERED, b->lanes->op->node->id), &b->stored_live, e);
@@ -646,7 +649,7 @@ int record_blocks_load(struct record_blocks *b, struct err *e)
         rc = run_states(run)->ops->scan(b->state, INT64_MIN, INT64_MAX, load_piece, &l, e);
     if (rc == 0)
         finish_block(&l);
-    else
+    else if (rc < 0)
         record_blocks_clear(b);
     buf_deinit(&l.flags);
     b->has_parked_record = b->lanes->op->has_parked;

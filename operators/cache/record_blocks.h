@@ -45,7 +45,8 @@ struct block_key {
 int record_blocks_open(struct record_blocks *b, struct lanes *lanes, struct err *e) LEAT_CHECKED;
 void record_blocks_close(struct record_blocks *b); // safe to call on a zeroed struct
 // Reads all blocks from the database. Call it before the first use, and after record_blocks_clear.
-int record_blocks_load(struct record_blocks *b, struct err *e) LEAT_CHECKED;
+// Returns 1 if it has stopped at `bytes`, with the oldest blocks, which can then only be spilled.
+int record_blocks_load(struct record_blocks *b, size_t bytes, struct err *e) LEAT_CHECKED;
 // Forgets everything in memory.
 void record_blocks_clear(struct record_blocks *b);
 size_t record_blocks_held(const struct record_blocks *b);

@@ -5,12 +5,13 @@
 #include "operators/cache/pack.h"
 #include "runtime/engine/state_blocks.h"
 
-int waiting_load(struct waiting_records *w, struct err *e)
+// The most by which one flush shrinks the blocks.
+enum { SPILL_BYTES = (LEAT_TESTING ? 1 : 16) << 20 };
+
+// Returns 1 if it has stopped at `bytes`, as record_blocks_load does.
+static int load_blocks(struct waiting_records *w, size_t bytes, struct err *e)
 {
     struct spill_filter *spilled = &w->blocks.spilled;
-
-    if (w->loaded)
-        return 0;
     int rc = lanes_know(&w->rows, e);
 
     rc = rc < 0 ? rc : lanes_last_window(&w->rows, &spilled->unknown_to, e);
@@ -19,9 +20,15 @@ int waiting_load(struct waiting_records *w, struct err *e)
     w->stored_kinds = (struct stored_kinds){0};
     if (rc == 1 && w->finds_kinds)
         rc = stored_kinds_load(&w->rows, w->blocks.kinds, e);
-    rc = rc < 0 ? rc : record_blocks_load(&w->blocks, e);
+    rc = rc < 0 ? rc : record_blocks_load(&w->blocks, bytes, e);
     w->loaded = rc == 0;
+    w->settled = record_blocks_held(&w->blocks);
     return rc;
+}
+
+int waiting_load(struct waiting_records *w, struct err *e)
+{
+    return w->loaded ? 0 : load_blocks(w, SIZE_MAX, e);
 }
 
 // --- searching ---
@@ -282,29 +289,37 @@ int waiting_resume(struct waiting_records *w, const struct value *key, int64_t s
 
 // --- steps ---
 
-// Spills what exceeds the budget, of which the cache of the rows gets up to a quarter, and writes
-// the other blocks.
+// Spills the blocks that exceed `bytes`, and writes the others.
+static int write_blocks(struct waiting_records *w, size_t bytes, struct err *e)
+{
+    int rc = record_blocks_spill(&w->blocks, bytes, e);
+
+    w->has_rows = w->has_rows || rc == 1;
+    w->settled = record_blocks_held(&w->blocks);
+    return rc < 0 ? rc : record_blocks_write(&w->blocks, e);
+}
+
+// Spills what exceeds the budget, of which the cache of the rows gets up to a quarter.
 static int flush_blocks(struct waiting_records *w, struct err *e)
 {
     record_blocks_expire(&w->blocks);
     size_t allowed = operator_memory_allowance(w->rows.op), cached = w->rows.cache.bytes;
-    size_t for_cache = cached < allowed / 4 ? cached : allowed / 4;
-    int rc = record_blocks_spill(&w->blocks, allowed - for_cache, e);
+    size_t bytes = allowed - (cached < allowed / 4 ? cached : allowed / 4), before = w->settled;
+    bool is_slice = before > bytes + SPILL_BYTES;
+    int rc = write_blocks(w, is_slice ? before - SPILL_BYTES : bytes, e);
 
-    w->has_rows = w->has_rows || rc == 1;
-    return rc < 0 ? rc : record_blocks_write(&w->blocks, e);
+    if (is_slice && w->settled < before)
+        operator_spills_more(w->rows.op);
+    return rc;
 }
 
-int waiting_flush(struct waiting_records *w, struct err *e)
+static int flush_rows(struct waiting_records *w, bool for_good, struct err *e)
 {
     struct lanes *rows = &w->rows;
-    bool for_good = !operator_flush_may_be_undone(rows->op);
-    int rc = waiting_load(w, e);
+    int rc;
 
-    if (rc == 0 && for_good)
-        rc = flush_blocks(w, e);
-    if (rc < 0 || !w->has_rows)
-        return rc < 0 ? rc : lanes_flush_seq(rows, e);
+    if (!w->has_rows)
+        return lanes_flush_seq(rows, e);
     // The purge is in proportion to `written`, and must keep up when nothing spills any more.
     if (w->fast && rows->written < (size_t)(rows->next_seq - rows->stored_seq))
         rows->written = (size_t)(rows->next_seq - rows->stored_seq);
@@ -316,6 +331,44 @@ int waiting_flush(struct waiting_records *w, struct err *e)
     rc = lanes_has_rows(rows, e);
     w->has_rows = rc != 0;
     return rc < 0 ? rc : 0;
+}
+
+int waiting_flush(struct waiting_records *w, struct err *e)
+{
+    bool for_good = !operator_flush_may_be_undone(w->rows.op);
+    int rc = waiting_load(w, e);
+
+    if (rc == 0 && for_good)
+        rc = flush_blocks(w, e);
+    return rc < 0 ? rc : flush_rows(w, for_good, e);
+}
+
+// An error is left to the first use, which meets it again.
+bool waiting_overflows(struct waiting_records *w)
+{
+    if (w->loaded || load_blocks(w, operator_load_limit(w->rows.op), &(struct err){0}) != 1)
+        return false;
+    waiting_aborted(w);
+    return true;
+}
+
+// The size of the blocks that are left is estimated from this slice.
+int waiting_spill(struct waiting_records *w, struct err *e)
+{
+    struct record_blocks *b = &w->blocks;
+
+    waiting_aborted(w);
+
+    int rc = load_blocks(w, operator_spill_limit(w->rows.op), e);
+    if (rc <= 0)
+        return rc;
+
+    size_t each = record_blocks_held(b) / (size_t)(b->n_live + 1);
+    if (b->n_live < b->stored_live)
+        b->n_live = b->stored_live; // the count includes the blocks that were not read
+    rc = write_blocks(w, 0, e);
+    rc = rc < 0 ? rc : flush_rows(w, true, e);
+    return rc < 0 ? rc : (size_t)b->n_live * each > operator_memory_allowance(w->rows.op);
 }
 
 void waiting_committed(struct waiting_records *w)

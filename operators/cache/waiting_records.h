@@ -15,6 +15,7 @@ struct waiting_records {
     bool fast;     // new records go into `blocks`; otherwise into `rows`
     bool loaded;   // `blocks` and `has_rows` have been read from the database
     bool has_rows; // `rows` may have records
+    size_t settled; // the memory of `blocks` after the last flush or load
     // Whether the kinds of the keys in `rows` must still be known after a restart.
     bool finds_kinds;
     struct stored_kinds stored_kinds;
@@ -119,5 +120,7 @@ void waiting_committed(struct waiting_records *w);
 void waiting_aborted(struct waiting_records *w);
 size_t waiting_held(const struct waiting_records *w);
 void waiting_shrink(struct waiting_records *w, size_t bytes);
+bool waiting_overflows(struct waiting_records *w);
+int waiting_spill(struct waiting_records *w, struct err *e) LEAT_CHECKED;
 
 #endif

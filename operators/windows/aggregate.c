@@ -35,6 +35,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/state_blocks.h"
 
 #define BLOB_VERSION VERSION_OF(AGGREGATE_STATE)
 #if LEAT_TESTING
@@ -344,7 +345,7 @@ static int flush_window(struct aggregate *g, struct group_window *w, struct err 
 static bool has_missed(const struct aggregate *g)
 {
     return g->awaited.n > g->n_counted / 4 * 3 && g->awaited.n > g->groups.n_groups / 4 &&
-           groups_bytes(&g->groups) > JOB_CACHE_BYTES / 4;
+           groups_bytes(&g->groups) > operator_resident_limit(&g->op, JOB_CACHE_BYTES / 4);
 }
 
 static int aggregate_flush(struct operator *o, struct err *e)

@@ -537,7 +537,7 @@ static void sessions_aborted(struct operator *o)
     agg_env_clear(&x->r.f.env);
     key_spellings_aborted(&x->r.spellings);
     dueindex_forget(&x->due);
-    x->resident.mark_known = x->resident.marked = false;
+    x->resident.mark_known = x->resident.marked = x->resident.spilling = false;
 }
 
 static size_t sessions_held(struct operator *o)
@@ -613,6 +613,8 @@ const struct operator_type operator_session = {
     .aborted = sessions_aborted,
     .held = sessions_held,
     .shrink = sessions_shrink,
+    .overflows = session_resident_overflows,
+    .spill = session_resident_spill,
     .conditions = sessions_conditions,
     .close = sessions_close,
 };

@@ -76,6 +76,7 @@ struct sessions {
         bool enabled;     // the fast path is on
         bool mark_known;  // the marker row has been read since the last abort
         bool marked;      // the marker row exists: open sessions may be missing from the due index
+        bool spilling;    // the flush writes only what session_resident_spill has loaded
         bool crowded;     // the open sessions have outgrown the operator's share of the cache
         bool load_tried;  // the operator has tried to read all indexed sessions
     } resident;           // session_resident.c
@@ -142,6 +143,9 @@ int session_rows_load(struct sessions *x, struct session_key *k, struct err *e) 
 // Reads all open sessions into an empty cache. Returns 1, and leaves the cache empty, if they need
 // more than `bytes`.
 int session_rows_load_all(struct sessions *x, size_t bytes, struct err *e) LEAT_CHECKED;
+// Reads the next `bytes` of open sessions, as scan_on does. Returns 1 if there are more.
+int session_rows_load_slice(struct sessions *x, bool first, size_t bytes,
+                            struct err *e) LEAT_CHECKED;
 // Implements key_sample_cb for a struct sessions.
 int session_rows_sample(void *arg, struct err *e) LEAT_CHECKED;
 // Has the flush write the row under the session's present start, or with `leave` delete it.
@@ -155,7 +159,10 @@ int session_resident_restore(struct sessions *x, struct err *e) LEAT_CHECKED;
 // Reads all sessions of a due index that is not empty, if they are few. Tries once per start.
 int session_resident_try_load(struct sessions *x, struct err *e) LEAT_CHECKED;
 // Decides whether this flush may leave sessions out of the due index, and writes or deletes the
-// marker row. Returns 1 if it may. Otherwise all sessions that lack an index row are dirty now.
+// marker row. Returns 1 if it may. Otherwise sessions that lack an index row are dirty now.
 int session_resident_decide(struct sessions *x, struct err *e) LEAT_CHECKED;
+// These implement the hooks `overflows` and `spill`.
+bool session_resident_overflows(struct operator *o);
+int session_resident_spill(struct operator *o, bool first, struct err *e) LEAT_CHECKED;
 
 #endif

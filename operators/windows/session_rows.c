@@ -23,6 +23,7 @@
 
 #define BLOB_VERSION VERSION_OF(SESSION_STATE)
 #define BATCH_ROWS 256
+#define SLICE_KEYS_MIN 16
 
 static int unreadable(const struct sessions *x, struct err *e)
 {
@@ -35,6 +36,7 @@ struct loading {
     struct sessions *x;
     struct session_key *key; // the key whose rows are read; NULL: all keys
     size_t bytes_max;        // the memory at which reading all keys stops
+    size_t keys_min;         // the keys that are read in any case
     struct err *err;
 };
 
@@ -114,7 +116,7 @@ static int load_row(void *arg, const struct state_key *row, struct bytes blob)
     if (l->key != NULL)
         return 0;
     session_key_move(x, k, session_key_next(x, k));
-    return x->cache.bytes + x->r.f.env.bytes > l->bytes_max;
+    return x->cache.bytes + x->r.f.env.bytes > l->bytes_max && x->cache.entries.n >= l->keys_min;
 }
 
 int session_rows_load_all(struct sessions *x, size_t bytes, struct err *e)
@@ -128,6 +130,15 @@ int session_rows_load_all(struct sessions *x, size_t bytes, struct err *e)
     if (rc != 0)
         session_keys_clear(x);
     return rc;
+}
+
+// A slice begins with the last key of the previous one, in all its spellings, so it needs more keys.
+int session_rows_load_slice(struct sessions *x, bool first, size_t bytes, struct err *e)
+{
+    struct loading l = {.x = x, .bytes_max = bytes, .keys_min = SLICE_KEYS_MIN, .err = e};
+
+    ASSERT(x->cache.entries.n == 0);
+    return run_states(x->op.run)->ops->scan_on(x->r.state, first, load_row, &l, e);
 }
 
 int session_rows_load(struct sessions *x, struct session_key *k, struct err *e)
@@ -199,7 +210,7 @@ static int row_of(struct sessions *x, const struct session *s, struct state_row 
     struct value *columns = NULL;
     int rc;
 
-    if (x->r.fused) {
+    if (x->r.fused && !x->resident.spilling) { // a spill is no step, and must change no result
         columns = arena_alloc(&x->r.arena, (size_t)(x->r.f.n + 1) * sizeof(*columns));
         functions_results(&x->r.f, s->acc, columns, &x->r.arena);
     }

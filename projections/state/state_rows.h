@@ -27,6 +27,8 @@ struct state {
     // Made when first needed; insert_many has a statement for each size of batch.
     struct db_stmt *insert_many[2], *clear, *scan_all;
     struct db_stmt *purge_to, *purge; // made when first needed
+    struct arena stop_arena;
+    struct value *stopped_at; // the key columns, as stored, of the row at which scan_on has stopped
     struct state_ttl {                // state_ttl.c
         int64_t ms;                   // the ttl; 0: rows do not expire
         const char *touched, *due;    // the names of the two columns
@@ -51,6 +53,9 @@ int state_prepare_insert(struct state *st, int rows, struct db_stmt **out,
 int state_prepare_scan(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_scan_key(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_scan_all(struct state *st, struct err *e) LEAT_CHECKED;
+// Prepares the statement of scan_on. With `resumes`, its parameters are the key columns.
+int state_prepare_scan_on(struct state *st, bool resumes, struct db_stmt **out,
+                          struct err *e) LEAT_CHECKED;
 int state_prepare_scan_due(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_first(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_purge(struct state *st, struct err *e) LEAT_CHECKED;

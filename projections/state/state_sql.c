@@ -235,6 +235,29 @@ int state_prepare_scan_all(struct state *st, struct err *e)
     return rc;
 }
 
+int state_prepare_scan_on(struct state *st, bool resumes, struct db_stmt **out, struct err *e)
+{
+    struct buf sql = BUF_EMPTY, keys = BUF_EMPTY, params = BUF_EMPTY;
+
+    for (int i = 0; i < st->n_key; i++) {
+        buf_append_str(&keys, i > 0 ? ", " : "");
+        sql_append_name(&keys, st->key_names[i]);
+        buf_append_str(&params, i > 0 ? ", ?" : "?");
+    }
+    append_columns(st, &sql);
+    if (resumes)
+        buf_printf(&sql, " AND (%s) >= (%s)", buf_cstr(&keys), buf_cstr(&params));
+    buf_printf(&sql, " ORDER BY %s", buf_cstr(&keys));
+    if (st->win != NULL)
+        buf_printf(&sql, ", %s", st->win);
+
+    int rc = db_prepare(st->jf->db, buf_cstr(&sql), out, e);
+    buf_deinit(&sql);
+    buf_deinit(&keys);
+    buf_deinit(&params);
+    return rc;
+}
+
 int state_prepare_scan_due(struct state *st, struct err *e)
 {
     struct buf sql = BUF_EMPTY;

@@ -15,12 +15,19 @@ struct cgroup {
     bool unified; // cgroup v2
 };
 
+static FILE *open_file(const struct cgroup *g, const char *name)
+{
+    char path[PATH_MAX];
+    int n = snprintf(path, sizeof path, "%s%s/%s", g->root, g->path, name);
+
+    return n < (int)sizeof path ? fopen(path, "re") : NULL;
+}
+
 // Reads the first or second number of a file. Returns INT64_MAX for "max", -1 or a missing file.
 static int64_t read_number(const struct cgroup *g, const char *name, bool second)
 {
-    char path[PATH_MAX], text[64], *rest;
-    int n = snprintf(path, sizeof path, "%s%s/%s", g->root, g->path, name);
-    FILE *f = n < (int)sizeof path ? fopen(path, "re") : NULL;
+    char text[64], *rest;
+    FILE *f = open_file(g, name);
 
     if (f == NULL || fgets(text, sizeof text, f) == NULL)
         text[0] = 0;
@@ -40,10 +47,26 @@ static int64_t cores_of(const struct cgroup *g)
     return quota < INT64_MAX && period < INT64_MAX ? quota / period : INT64_MAX;
 }
 
+// Reads the smallest limit of a v1 cgroup's ancestors, whose directories a container cannot see.
+static int64_t inherited_memory(const struct cgroup *g)
+{
+    static const char field[] = "hierarchical_memory_limit ";
+    FILE *f = open_file(g, "memory.stat");
+    char line[128];
+    int64_t limit = 0;
+
+    while (f != NULL && fgets(line, sizeof line, f) != NULL)
+        if (strncmp(line, field, strlen(field)) == 0)
+            limit = strtoll(line + strlen(field), NULL, 10);
+    if (f != NULL)
+        (void)fclose(f);
+    return limit > 0 ? limit : INT64_MAX;
+}
+
 static int64_t memory_of(const struct cgroup *g)
 {
     if (!g->unified)
-        return read_number(g, "memory.limit_in_bytes", false);
+        return min_i64(read_number(g, "memory.limit_in_bytes", false), inherited_memory(g));
     return min_i64(read_number(g, "memory.max", false), read_number(g, "memory.high", false));
 }
 

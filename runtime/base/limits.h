@@ -80,7 +80,7 @@
 // What one call may return, apart from LUA_MEMORY_MAX; more is an error of class budget.
 #define CALL_RESULT_BYTES_MAX (64 * 1024 * 1024)
 #define STATE_BYTES_MAX (1024 * 1024) // one keyed state row: class budget
-// What the operators of one job hold of their state in memory, all together.
+// The state in memory of a job without a share of the budget, as in a replay or a test build.
 #if LEAT_TESTING
 #define JOB_CACHE_BYTES 1024             // limit between steps; the least recently used rows go
 #define JOB_STEP_BYTES (4 * 1024 * 1024) // limit within a step; the step ends early

@@ -26,7 +26,7 @@ static struct {
 
     pthread_mutex_t lock; // guards the fields below
     struct link accounts;
-    int64_t pool, weights, shares;
+    int64_t pool, weights, claims;
 } budget = {.bytes = INT64_MAX,
             .expected_jobs = 1,
             .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -56,7 +56,7 @@ void memory_budget_set(int64_t bytes, size_t expected_jobs)
     if (fail_switch("no_memory_budget"))
         return;
     budget.bytes = bytes;
-    budget.pool = bytes / 2;
+    budget.pool = max_i64(bytes / 2, bytes / 8 * 7 - 2 * (int64_t)MEMORY_SHARE_ROOMY);
     budget.expected_jobs = max_i64((int64_t)expected_jobs, 1);
     heap_trim_above(bytes / 16);
 }
@@ -69,6 +69,28 @@ int64_t memory_budget_bytes(void)
 int64_t memory_budget_per_job(void)
 {
     return budget.bytes / max_i64(budget.expected_jobs, budget.n_accounts);
+}
+
+static int64_t claim_of(const struct memory_account *a)
+{
+    return memory_claim(a->share, a->use.cached);
+}
+
+// Returns the part of its fair share for which a job has no use.
+static int64_t spare_of(const struct memory_account *a)
+{
+    int64_t fair = budget.pool / budget.weights * a->activity;
+
+    return fair - memory_claim(fair, a->use.cached);
+}
+
+static int64_t spare_of_all(void)
+{
+    int64_t spare = 0;
+
+    for (struct link *l = budget.accounts.next; l != &budget.accounts; l = l->next)
+        spare += spare_of(container_of(l, struct memory_account, link));
+    return spare;
 }
 
 void memory_budget_join(struct memory_account *a)
@@ -87,7 +109,7 @@ void memory_budget_leave(struct memory_account *a)
     pthread_mutex_lock(&budget.lock);
     list_remove(&a->link);
     budget.weights -= a->activity;
-    budget.shares -= a->share;
+    budget.claims -= claim_of(a);
     budget.n_accounts--;
     pthread_mutex_unlock(&budget.lock);
 }
@@ -97,14 +119,15 @@ int64_t memory_budget_renew(struct memory_account *a, enum memory_activity activ
 {
     pthread_mutex_lock(&budget.lock);
     budget.weights += (int64_t)activity - a->activity;
-    // A job keeps what it has of its fair share, even while others have yet to give back.
-    int64_t taken = min_i64(budget.shares, budget.pool) - a->share;
-    int64_t share =
-        memory_share(budget.pool, (struct memory_demand){activity, budget.weights, taken});
-    budget.shares += share - a->share;
     a->activity = activity;
+    // A job keeps what it has of its fair share, even while others have yet to give back.
+    int64_t taken = min_i64(budget.claims, budget.pool) - claim_of(a);
+    int64_t share = memory_share(budget.pool, (struct memory_demand){activity, budget.weights, taken,
+                                                                     spare_of_all() - spare_of(a)});
+    budget.claims -= claim_of(a);
     a->use = use;
     a->share = share;
+    budget.claims += claim_of(a);
     pthread_mutex_unlock(&budget.lock);
     return share;
 }
@@ -127,11 +150,13 @@ static void adjust_pool(int64_t resident)
         uncovered -= min_i64(a->use.cached, a->share);
     }
     budget.pool = memory_next_pool(budget.pool, budget.bytes, uncovered);
+
+    int64_t spare = spare_of_all();
     for (struct link *l = all->next; l != all; l = l->next) {
         const struct memory_account *a = container_of(l, struct memory_account, link);
+        struct memory_demand d = {a->activity, budget.weights, 0, spare - spare_of(a)};
 
-        if (a->share >
-            memory_share(budget.pool, (struct memory_demand){a->activity, budget.weights, 0}))
+        if (claim_of(a) > memory_share(budget.pool, d))
             a->wake(a->arg);
     }
     pthread_mutex_unlock(&budget.lock);

@@ -4,6 +4,7 @@
 //
 // Each running job has an account with a share of the budget (memory_shares.h), and sizes its own
 // caches and steps by it. All other resident memory shrinks the pool from which the shares come.
+// A job claims only the part of its share that it may soon fill, and the others may use the rest.
 // No allocation is refused and nobody waits for memory, so the budget cannot fail a record or
 // block a job.
 #ifndef LEAT_BASE_MEMORY_BUDGET_H

@@ -116,6 +116,10 @@ struct db {
     struct random random;    // the source of random() once db_set_now was called
     bool seeded;
     int64_t page_bytes, cache_bytes;
+    struct {
+        int64_t first, wanted, most; // sizes of the cache: at the start, by its reads, by its limit
+        int64_t reads;               // the pages read since `wanted` has changed
+    } growth;                        // all 0 until db_cache_set_limit
     struct reader_admission *admission; // what has counted this reader, or NULL
     enum db_cache cache;
     int busy_ms;

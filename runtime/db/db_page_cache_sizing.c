@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Adaptive sizing of a writer's page cache: the cache shrinks while it saves no I/O.
+// Adaptive sizing of a writer's page cache: the cache grows while pages are read, and shrinks while
+// it saves no I/O.
+//
+// SQLite fills any cache with the pages that it writes, even if none is used again. So a cache
+// starts at the size with which it was opened, and doubles, up to its limit, whenever half as much
+// has been read. The rest applies to a cache that has reached its limit.
 //
 // A transaction that scans, in key order, a table several times larger than the cache reads and
 // writes each page once: a page is evicted long before the next transaction needs it. The memory is
@@ -18,6 +23,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/minmax.h"
 #include "runtime/db/db_internal.h"
 
 enum { SMALL_SHARE = 8 }; // the small cache is 1/SMALL_SHARE of the full size
@@ -33,6 +39,7 @@ static int64_t take_page_io(struct db *db)
 
     (void)sqlite3_db_status(db->h, SQLITE_DBSTATUS_CACHE_MISS, &reads, &highest, 1);
     (void)sqlite3_db_status(db->h, SQLITE_DBSTATUS_CACHE_WRITE, &writes, &highest, 1);
+    db->growth.reads += reads;
     return (int64_t)reads + writes;
 }
 
@@ -40,7 +47,8 @@ static enum db_cache choose_cache(const struct db *db, int64_t page_io)
 {
     if (db->cache == DB_CACHE_NEEDED)
         return DB_CACHE_NEEDED;
-    if (db->commit_pages * db->page_bytes < 2 * db->cache_bytes)
+    if (db->commit_pages * db->page_bytes < 2 * db->cache_bytes ||
+        db->cache_bytes < db->growth.most)
         return DB_CACHE_WHOLE;
     if (page_io <= 3 * db->commit_pages)
         return DB_CACHE_SMALL;
@@ -69,10 +77,20 @@ int64_t db_cache_limit(const struct db *db)
     return db->cache_bytes;
 }
 
-void db_cache_set_limit(struct db *db, int64_t bytes)
+static void want(struct db *db, int64_t bytes)
 {
+    db->growth.wanted = bytes;
+    bytes = min_i64(bytes, db->growth.most);
     if (resize(db, db->cache == DB_CACHE_SMALL ? bytes / SMALL_SHARE : bytes))
         db->cache_bytes = bytes;
+}
+
+void db_cache_set_limit(struct db *db, int64_t bytes)
+{
+    if (db->growth.first == 0)
+        db->growth.first = db->growth.wanted = db->cache_bytes;
+    db->growth.most = bytes;
+    want(db, db->growth.wanted);
 }
 
 int64_t db_cache_used(struct db *db)
@@ -86,6 +104,9 @@ int64_t db_cache_used(struct db *db)
 void db_cache_release(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->h);
+    db->growth.reads = 0;
+    if (db->growth.wanted > db->growth.first)
+        want(db, db->growth.first);
 }
 
 int64_t db_spare_cache(struct db *db)
@@ -95,6 +116,11 @@ int64_t db_spare_cache(struct db *db)
     ASSERT(!db_in_transaction(db));
     if (size_of(db, next) == size_of(db, db->cache) || resize(db, size_of(db, next)))
         db->cache = next;
+    if (db->cache_bytes < db->growth.most &&
+        db->growth.reads * db->page_bytes >= db->cache_bytes / 2) {
+        db->growth.reads = 0;
+        want(db, 2 * db->cache_bytes);
+    }
     return db->cache_bytes - size_of(db, db->cache);
 }
 

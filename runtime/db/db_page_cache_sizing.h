@@ -9,10 +9,11 @@
 struct db;
 
 int64_t db_cache_limit(const struct db *db);
-// Changes a writer's limit, and frees the pages above it. After an error the old limit stays.
+// Changes the size up to which a writer's cache may grow, and frees the pages above it. After an
+// error the old size stays.
 void db_cache_set_limit(struct db *db, int64_t bytes);
 int64_t db_cache_used(struct db *db);
-// Frees the pages that are not in use.
+// Frees the pages that are not in use. The cache has to grow again.
 void db_cache_release(struct db *db);
 
 #endif

@@ -10,22 +10,33 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { BACKLOG_RECORDS = 2000, LAGGING_MS = 2000, IDLE_MS = 30000 };
+// Resident state may exceed the share by this much until records come. A job that has held more
+// than LARGE_BYTES also frees its hash tables and slabs when it turns idle.
+enum { EXCESS_BYTES = (LEAT_TESTING ? 2 : 32) << 20, LARGE_BYTES = 2 * EXCESS_BYTES };
 
 struct job_memory {
     struct job_memory_host host;
     struct memory_account account;
-    struct memory_limits ceiling; // the job's own `pages`, `step` and `cache`
+    struct memory_limits ceiling; // a test build's own `pages`, `step` and `cache`
     struct memory_limits limits;
     _Atomic int64_t share, used;
     int64_t pages;                       // the size of the page cache when it was last measured
     int64_t lagging_until, steady_until; // ms on the monotonic clock
     bool has_shrunk;                     // the job has yet to evict down to its share
     bool has_released;                   // the job is idle, and has freed its pages and buffers
+    bool has_asked;                      // a step has been asked to spill down to this share
+    bool only_spills;                    // this turn's step has no records, and is not work
+    size_t peak;                         // the most state since the job was last idle
+
+    bool fits;                 // the stored state has been found small enough to load
+    struct operator *spilling; // the operator whose stored state is being spilled, or NULL
+    bool is_first, has_more;   // its next slice is the first; its last one has left more
 };
 
 static void note_work(struct job_memory *m, int64_t now)
@@ -58,6 +69,7 @@ static void apply(struct job *j, int64_t share)
     l.step = min_i64(l.step - (j->pipeline != NULL ? l.queue : 0), m->ceiling.step);
     l.cache = min_i64(l.cache, m->ceiling.cache);
     m->has_shrunk = m->has_shrunk || share < m->share;
+    m->has_asked = false;
     m->share = share;
     m->limits = l;
 
@@ -79,7 +91,7 @@ static void renew(struct job *j, int64_t now)
         memory_budget_renew(&m->account, now < m->lagging_until ? MEMORY_LAGGING : activity, use);
 
     if (fail_switch("erratic_memory"))
-        share = MEMORY_SHARE_MAX >> random_entropy_u64() % 16;
+        share = (INT64_C(4) * MEMORY_SHARE_ROOMY) >> random_entropy_u64() % 18;
     m->used = use.cached + use.fixed;
     if (share != m->share)
         apply(j, share);
@@ -98,8 +110,9 @@ void job_memory_open(struct job *j, const struct job_memory_host *host)
     m->ceiling = (struct memory_limits){.pages = host->cache_limit,
                                         .step = (int64_t)j->run.memory.step,
                                         .cache = (int64_t)j->run.memory.cache};
-    if (fail_switch("release_memory_limits")) // a test build's limits leave nothing to share
-        m->ceiling.step = m->ceiling.cache = INT64_MAX;
+    j->run.memory.is_shared = !LEAT_TESTING || fail_switch("release_memory_limits");
+    if (j->run.memory.is_shared)
+        m->ceiling.pages = m->ceiling.step = m->ceiling.cache = INT64_MAX;
     memory_budget_join(&m->account);
     note_work(m, now);
     renew(j, now);
@@ -112,6 +125,66 @@ void job_memory_close(struct job *j)
     heap_free(j->memory);
 }
 
+static struct operator *find_overflowing(struct job *j)
+{
+    for (int i = 0; i < j->plan->n_nodes; i++) {
+        struct operator *o = j->run.ops[i];
+
+        if (o->type->overflows != NULL && o->type->overflows(o))
+            return o;
+    }
+    return NULL;
+}
+
+static int write_slice(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    struct job *j = arg;
+    struct job_memory *m = j->memory;
+    int rc = m->spilling->type->spill(m->spilling, m->is_first, e);
+
+    (void)s, (void)c;
+    m->has_more = rc > 0;
+    return rc < 0 ? rc : run_write(&j->run, e);
+}
+
+int job_memory_fit(struct job *j, struct err *e)
+{
+    struct job_memory *m = j->memory;
+
+    if (m == NULL || m->fits)
+        return 0;
+
+    int64_t now = clock_mono_ms(j->config.clock);
+    if (m->spilling == NULL) {
+        m->fits = find_overflowing(j) == NULL;
+        if (m->fits)
+            return 0;
+    }
+    note_work(m, now);
+    m->lagging_until = now + LAGGING_MS;
+    memory_budget_tick();
+    renew(j, now);
+    if (m->spilling == NULL) {
+        m->spilling = find_overflowing(j);
+        m->is_first = true;
+        return 1;
+    }
+
+    struct job_transaction t = {.now = j->now, .write = write_slice, .arg = j};
+    int rc = job_transact(j, &t, e);
+    int aborted = job_abort(j, rc == 0 ? e : &(struct err){0});
+
+    m->is_first = rc != 0;
+    if (rc == 0 && !m->has_more)
+        m->spilling = NULL;
+    return rc != 0 ? rc : aborted != 0 ? aborted : 1;
+}
+
+bool job_memory_wants_step(const struct job *j)
+{
+    return j->memory != NULL && j->run.memory.spills;
+}
+
 void job_memory_begin_step(struct job *j)
 {
     struct job_memory *m = j->memory;
@@ -120,14 +193,54 @@ void job_memory_begin_step(struct job *j)
         return;
 
     int64_t now = clock_mono_ms(j->config.clock);
-    note_work(m, now);
-    if (j->sealed.was_full || inputs_lag(&j->in) >= BACKLOG_RECORDS)
+    m->only_spills = j->run.memory.spills && j->in.merge.n == 0;
+    j->run.memory.spills = false;
+    if (!m->only_spills)
+        note_work(m, now);
+    if (!m->only_spills && (j->sealed.was_full || inputs_lag(&j->in) >= BACKLOG_RECORDS))
         m->lagging_until = now + LAGGING_MS;
     memory_budget_tick();
     renew(j, now);
     // State that is not evicted yet must not fill the step, or that would take only a few records.
-    int64_t excess = max_i64((int64_t)run_held(&j->run) - m->limits.cache, 0);
-    j->run.memory.step = (size_t)min_i64(m->limits.step + excess, m->ceiling.step);
+    int64_t held = (int64_t)run_held(&j->run), excess = max_i64(held - m->limits.cache, 0);
+    int64_t step = min_i64(m->limits.step + excess, held + m->limits.growth);
+
+    j->run.memory.step = (size_t)min_i64(step, m->ceiling.step);
+}
+
+static bool holds_too_much(const struct job *j)
+{
+    return run_held(&j->run) > j->run.memory.cache + EXCESS_BYTES;
+}
+
+// Returns true if the job needs a step, to spill what it cannot evict.
+static bool shrink(struct job *j, bool is_idle)
+{
+    struct job_memory *m = j->memory;
+
+    m->has_shrunk = false;
+    if (j->ready)
+        run_shrink(&j->run);
+    if (is_idle || j->run.out.bytes.cap / 2 > j->run.memory.outputs)
+        outputs_release(&j->run.out);
+    decode_ahead_trim(j->in.scout);
+    if (m->has_asked || !j->run.memory.is_shared || !holds_too_much(j))
+        return false;
+    return m->has_asked = j->run.memory.spills = true;
+}
+
+static void release(struct job *j)
+{
+    struct job_memory *m = j->memory;
+
+    m->has_released = true;
+    if (m->peak > LARGE_BYTES && j->ready && j->state == JOB_RUNNING && !holds_too_much(j)) {
+        m->peak = 0;
+        (void)!job_abort(j, &(struct err){0}); // after an error, the next turn gets ready again
+    }
+    job_entities_release(j);
+    m->host.cache_release(m->host.db);
+    memory_budget_freed();
 }
 
 int64_t job_memory_end_turn(struct job *j, bool worked)
@@ -135,8 +248,13 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
     struct job_memory *m = j->memory;
     int64_t now = clock_mono_ms(j->config.clock);
 
-    if (worked)
+    if (m->only_spills)
+        m->has_released = j->run.memory.spills; // the last such step has more to release
+    else if (worked)
         note_work(m, now);
+    m->only_spills = false;
+    if (run_held(&j->run) > m->peak)
+        m->peak = run_held(&j->run);
     if (job_has_sealed_step(j))
         return LAGGING_MS;
     if (worked && m->account.activity == MEMORY_LAGGING && inputs_lag(&j->in) >= BACKLOG_RECORDS)
@@ -144,21 +262,12 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
     renew(j, now);
 
     bool releases = now >= m->steady_until && !m->has_released && !fail_switch("no_memory_budget");
-    if (m->has_shrunk || releases) {
-        m->has_shrunk = false;
-        if (j->ready)
-            run_shrink(&j->run);
-        if (releases || j->run.out.bytes.cap / 2 > j->run.memory.outputs)
-            outputs_release(&j->run.out);
-        decode_ahead_trim(j->in.scout);
-    }
-    if (releases) {
-        m->has_released = true;
-        job_entities_release(j);
-        m->host.cache_release(m->host.db);
-        memory_budget_freed();
-        return 0; // the next turn reports the new use
-    }
+    bool spills = (m->has_shrunk || releases) && shrink(j, releases);
+
+    if (releases)
+        release(j);
+    if (releases || spills)
+        return 0; // the next turn reports the new use, or takes the step
     if (now < m->lagging_until)
         return m->lagging_until - now;
     return now < m->steady_until ? m->steady_until - now : JOB_WAIT_MS_MAX;

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Applies a job's share of the server's memory budget (base/memory_budget.h) to its caches and
-// steps. A share only lowers the limits with which the job was opened. The job renews it on its own
-// thread, before each step and after each turn:
+// steps. The job renews it on its own thread, before each step and after each turn:
 //
 //   activity   event                                          action                next
 //   any        a step begins with a backlog, or fills up                            LAGGING
@@ -10,6 +9,13 @@
 //   STEADY     30 s without work                              free pages, buffers   IDLE
 //   IDLE       a step begins, or a turn works                                       STEADY
 //   any        the share has shrunk                           evict down to it      the same
+//   any        resident state (state_blocks.h) stays above    spill it, in steps    the same
+//              the share                                      that need no record
+//   STEADY     the stored resident state is too large to load ask again; then       LAGGING
+//                                                             spill it from disk
+//
+// No step runs before the stored state fits. Each slice that is spilled is a transaction which
+// leaves valid state, so a crash or a stop may come between any two.
 #ifndef LEAT_ENGINE_JOB_MEMORY_H
 #define LEAT_ENGINE_JOB_MEMORY_H
 
@@ -32,6 +38,11 @@ struct job_memory_host {
 // Puts a job under the budget, before its first turn. Any other job keeps its limits.
 void job_memory_open(struct job *j, const struct job_memory_host *host);
 void job_memory_close(struct job *j);
+// Before a step: spills a slice of stored state that is too large to load. Returns 1 if the job must
+// be turned again instead of taking the step.
+int job_memory_fit(struct job *j, struct err *e) LEAT_CHECKED;
+// Tests whether the job needs a step to spill state, even without records.
+bool job_memory_wants_step(const struct job *j);
 void job_memory_begin_step(struct job *j);
 // Returns the milliseconds after which the job needs another turn, to give memory back.
 int64_t job_memory_end_turn(struct job *j, bool worked);

@@ -31,6 +31,7 @@
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/deploy/corrections.h"
+#include "runtime/engine/job_memory.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"
@@ -180,8 +181,8 @@ static int wishes(struct job *j, struct step_wish *w, struct err *e)
 
     *w = (struct step_wish){.record = j->in.merge.n > 0,
                             .retry = retry <= j->parking.now || j->just_promoted || must_act(j),
-                            .closing =
-                                run_time_is_due(j->time, job_clock(j)) || job_deadlines_are_due(j),
+                            .closing = run_time_is_due(j->time, job_clock(j)) ||
+                                       job_deadlines_are_due(j) || job_memory_wants_step(j),
                             .released = released,
                             .unplaced = inputs_unplaced(&j->in),
                             .since_commit_ms =
@@ -693,6 +694,8 @@ int job_step(struct job *j, int64_t *wait, struct err *e)
 
     if (rc == 0)
         rc = job_gate_check_barrier(j, e);
+    if (rc == 0 && (rc = job_memory_fit(j, e)) == 1)
+        return *wait = 0, 0;
     if (rc != 0)
         return rc;
     rc = inputs_refresh(&j->in, e);

@@ -116,6 +116,12 @@ struct operator_type {
     // Between steps: gives back what its rows have as well, least recently used first, until it
     // holds at most `bytes` or there is no more of that.
     void (*shrink)(struct operator *o, size_t bytes);
+    // Before the first step: loads the state that must be in memory as a whole (state_blocks.h).
+    // Returns true, with nothing loaded, if that exceeds operator_load_limit. Optional.
+    bool (*overflows)(struct operator *o);
+    // In a transaction of its own, after `overflows`: rewrites a slice of that state in a form that
+    // can be evicted. Returns 1 if more is to do. The operator is aborted after each call.
+    int (*spill)(struct operator *o, bool first, struct err *e);
     // In a run that lists outputs (deploy/output_listing.h): emits or publishes each row that the
     // operator stores, at this event time, and calls run_listed after each. Optional.
     int (*list)(struct operator *o, int64_t time, struct err *e);

@@ -82,6 +82,11 @@ struct states_ops {
     int (*scan_key)(struct state *st, const struct value *prefix, int64_t from, int64_t to,
                     int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
                     struct err *e);
+    // Like scan, for all rows, ordered by key and then by window. Unless `first` is set, it begins
+    // with the first row of the key at which `each` has stopped the previous call.
+    int (*scan_on)(struct state *st, bool first,
+                   int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
+                   struct err *e);
     // With a ttl. The smallest watermark at which there may be something to sweep; INT64_MAX for
     // nothing. Cheap, asked often.
     int (*sweep_due)(struct state *st, int64_t *w, struct err *e);

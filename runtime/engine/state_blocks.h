@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Support for operators that store state as packed blocks. Such state is not a cache: it stays in
-// memory as a whole, and leaves memory only by being written as rows during a flush.
+// Support for resident state: packed blocks, and timers and sessions without index rows. Such state
+// is not a cache. It stays in memory as a whole, and can leave only after it has been spilled: by a
+// flush, or by the operator's `spill` if it is too large to load. Both write a slice at a time.
 #ifndef LEAT_ENGINE_STATE_BLOCKS_H
 #define LEAT_ENGINE_STATE_BLOCKS_H
 
@@ -18,6 +19,14 @@ struct operator;
 size_t operator_memory_allowance(const struct operator *o);
 // Scales a limit that suits JOB_CACHE_BYTES down to the job's present cache.
 size_t operator_memory_limit(const struct operator *o, size_t bytes);
+// Like operator_memory_limit, but also scales up, with a job's share of the server's budget.
+size_t operator_resident_limit(const struct operator *o, size_t bytes);
+// Returns the most resident state that the operator may load at the job's start.
+size_t operator_load_limit(const struct operator *o);
+// Returns how much resident state one call of `spill` loads.
+size_t operator_spill_limit(const struct operator *o);
+// Reports that the flush has left a part of what it should spill to the next one.
+void operator_spills_more(struct operator *o);
 // Tests whether the running flush belongs to one record, and is undone if that record fails.
 // Another flush follows before the commit.
 bool operator_flush_may_be_undone(const struct operator *o);

@@ -259,8 +259,8 @@ void hosted_job_make_placeholder(struct hosted_job *j)
     hosted_job_step(j, HOSTED_ON_NOT_OWNED, "no process owns the job yet");
 }
 
-// A long queue of deliveries fills the page cache with pages that are not read for a long time. So
-// a job that has one gives half of its cache to the queue's window and to the sink.
+// Returns the size from which the page cache grows. A long queue of deliveries fills it with pages
+// that are not read for a long time, so a job that has one starts with half.
 static size_t page_cache_bytes(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++)
@@ -422,8 +422,6 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
         job_catalog_init(&in->schemas, host->catalog, host->data_dir, plan_instance(j->plan));
     c.gate = host->gate;
     c.commit_gate = j->http.gate;
-    c.cache_bytes = job_shards_budget(j->plan, JOB_CACHE_BYTES);
-    c.step_bytes = job_shards_budget(j->plan, JOB_STEP_BYTES);
     c.scouting = job_scouting_or(
         host->second_core && job_shards_leave_a_core(j->plan) ? SCOUT_IF_FREE : SCOUT_NEVER);
     if ((host->second_core || fail_switch("force_pipeline")) && j->shadow == NULL)

@@ -59,15 +59,23 @@ void fetch_buffer_skip(struct fetch_buffer *s, int64_t offset)
         s->position = offset;
 }
 
+// Finds the first batch that reaches `offset`, from the end: most batches are read already.
+static struct link *first_from(struct fetch_buffer *s, int64_t offset)
+{
+    struct link *l = s->batches.prev;
+
+    while (l != &s->batches && container_of(l, struct buffered_batch, link)->last.offset >= offset)
+        l = l->prev;
+    return l->next;
+}
+
 int64_t fetch_buffer_read(struct fetch_buffer *s, int64_t offset, size_t bytes_max, struct buf *out)
 {
     size_t n = 0;
 
-    for (struct link *l = s->batches.next; l != &s->batches; l = l->next) {
+    for (struct link *l = first_from(s, offset); l != &s->batches; l = l->next) {
         struct buffered_batch *b = container_of(l, struct buffered_batch, link);
 
-        if (b->last.offset < offset)
-            continue;
         if (n > 0 && n + b->n > bytes_max)
             return offset;
         buf_append(out, b->bytes, b->n);

@@ -20,7 +20,8 @@ enum {
     SHARE_MAX = 8 << 20,
     FETCH_MIN = 64 << 10,
     FETCH_MAX = 1 << 20,
-    STEP_BYTES = 16 << 20, // most bytes per partition that the job has read but not committed
+    STEP_MIN = 1 << 20, // the range of step_bytes
+    STEP_MAX = 256 << 20,
     BATCH_BYTES = 64 << 10,
     MESSAGE_BYTES = 256, // approximate overhead of a message in librdkafka
     TAKE_MAX = 256,
@@ -360,6 +361,12 @@ static void skip_markers(struct fetcher *f, struct assigned *t)
 
 // --- polling ---
 
+// Returns the most bytes per partition that the job may have read but not committed.
+static size_t step_bytes(const struct fetcher *f)
+{
+    return clamp((size_t)memory_budget_per_job() / 4 / f->n_assigned, STEP_MIN, STEP_MAX);
+}
+
 static bool may_take(struct fetcher *f, struct assigned *t, bool queued, bool interrupted)
 {
     struct external_partition *state = lock_state(f, t);
@@ -370,7 +377,7 @@ static bool may_take(struct fetcher *f, struct assigned *t, bool queued, bool in
     if (state != NULL && interrupted)
         partition_state_suspect(state);
     if (state != NULL && queued && state->buffer.fresh_bytes < f->share / 2 &&
-        state->buffer.bytes < f->share + STEP_BYTES) {
+        state->buffer.bytes < f->share + step_bytes(f)) {
         if (state->trust == PARTITION_STATE_SUSPECT)
             wakeup_signal(&f->in->poller.wakeup);
         may = partition_state_accepts(state);

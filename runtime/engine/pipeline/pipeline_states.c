@@ -152,6 +152,7 @@ DIRECT(scan, (from, to, each, arg, e), int64_t from, int64_t to, each_row each, 
        struct err *e)
 DIRECT(scan_key, (prefix, from, to, each, arg, e), const struct value *prefix, int64_t from,
        int64_t to, each_row each, void *arg, struct err *e)
+DIRECT(scan_on, (first, each, arg, e), bool first, each_row each, void *arg, struct err *e)
 DIRECT(sweep_due, (watermark, e), int64_t *watermark, struct err *e)
 DIRECT(sweep, (watermark, max, e), int64_t watermark, int max, struct err *e)
 DIRECT(scan_due, (each, arg, e), each_row each, void *arg, struct err *e)
@@ -160,7 +161,7 @@ DIRECT(scan_due, (each, arg, e), each_row each, void *arg, struct err *e)
 
 void pipeline_wrap_states(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct states_ops) == 14 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct states_ops) == 15 * sizeof(void *), "wrap every function");
     WRAP(open);
     WRAP(get);
     WRAP(get_many);
@@ -172,6 +173,7 @@ void pipeline_wrap_states(struct pipeline *p)
     WRAP(first);
     WRAP(scan);
     WRAP(scan_key);
+    WRAP(scan_on);
     WRAP(sweep_due);
     WRAP(sweep);
     WRAP(scan_due);

@@ -164,7 +164,7 @@ void write_queue_set_limit(struct write_queue *q, size_t bytes)
 {
     if (bytes < q->bytes_max && !q->busy)
         write_queue_trim(q);
-    q->bytes_max = bytes < WRITE_QUEUE_BYTES ? bytes : WRITE_QUEUE_BYTES;
+    q->bytes_max = LEAT_TESTING && bytes > WRITE_QUEUE_BYTES ? WRITE_QUEUE_BYTES : bytes;
 }
 
 size_t write_queue_limit(const struct write_queue *q)

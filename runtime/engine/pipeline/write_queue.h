@@ -27,7 +27,7 @@ struct queued_write {
 struct write_queue *write_queue_new(bool threaded);
 // Runs what is queued, and frees the queue.
 void write_queue_free(struct write_queue *q);
-// Sets the size at which the queue is full, up to WRITE_QUEUE_BYTES.
+// Sets the size at which the queue is full. Test builds stay within WRITE_QUEUE_BYTES.
 void write_queue_set_limit(struct write_queue *q, size_t bytes);
 size_t write_queue_limit(const struct write_queue *q);
 

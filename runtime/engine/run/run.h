@@ -110,6 +110,8 @@ struct run_memory {
     size_t step;  // a step that reaches this much ends early
     size_t lent;  // what the present step may hold beyond `step`
     size_t outputs; // a step with this many bytes to publish ends early too; 0: no limit
+    bool is_shared; // the limits follow from a share of the server's budget alone
+    bool spills;    // resident state exceeds `cache`, and another flush would spill some of it
 };
 
 struct run {

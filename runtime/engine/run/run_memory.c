@@ -15,6 +15,8 @@
 #include "runtime/engine/state_blocks.h"
 #include "runtime/engine/view_store.h"
 
+enum { LOAD_BYTES_MIN = 1 << 20, SLICE_BYTES_MAX = 16 << 20 };
+
 size_t run_held(const struct run *r)
 {
     size_t n = 0;
@@ -61,6 +63,34 @@ size_t operator_memory_limit(const struct operator *o, size_t bytes)
     size_t cache = o->run->memory.cache, usual = (size_t)JOB_CACHE_BYTES;
 
     return cache < usual ? (size_t)((uint64_t)bytes * cache / usual) : bytes;
+}
+
+size_t operator_resident_limit(const struct operator *o, size_t bytes)
+{
+    const struct run_memory *m = &o->run->memory;
+    double part = (double)bytes / (double)JOB_CACHE_BYTES;
+
+    if (!m->is_shared)
+        return operator_memory_limit(o, bytes);
+    return part < 1 ? (size_t)(part * (double)m->cache) : m->cache;
+}
+
+// A little more than the allowance is loaded, since a restart must not spill what has just fitted.
+size_t operator_load_limit(const struct operator *o)
+{
+    return operator_memory_allowance(o) / 4 * 5 + LOAD_BYTES_MIN;
+}
+
+size_t operator_spill_limit(const struct operator *o)
+{
+    size_t half = operator_load_limit(o) / 2;
+
+    return half < SLICE_BYTES_MAX ? half : SLICE_BYTES_MAX;
+}
+
+void operator_spills_more(struct operator *o)
+{
+    o->run->memory.spills = true;
 }
 
 bool operator_flush_may_be_undone(const struct operator *o)
