@@ -25,8 +25,6 @@
 
 enum { TAG_BYTES = 0, TAG_BOOL = 1, TAG_DECIMAL = 2 };
 
-static const struct column any_key = {.name = "key", .type_text = "any", .type = LOGICAL_ANY};
-
 struct opstates {
     struct state *first;
 };
@@ -363,6 +361,7 @@ static const struct column *key_column(const struct state *st, int part)
 static int bind_part(struct db_stmt *s, int i, const struct column *column, const struct value *v,
                      struct arena *scratch, struct err *e)
 {
+    static const struct column any = {.name = "key", .type_text = "any", .type = LOGICAL_ANY};
     uint8_t b[17];
 
     if (column != NULL)
@@ -382,7 +381,7 @@ static int bind_part(struct db_stmt *s, int i, const struct column *column, cons
         bind_tagged(s, i, TAG_BYTES, v->s, scratch);
         return 0;
     default:
-        return cell_bind(s, i, &any_key, v, scratch, e);
+        return cell_bind(s, i, &any, v, scratch, e);
     }
 }
 
@@ -751,47 +750,6 @@ static int state_scan_key(struct state *st, const struct value *prefix, int64_t 
         rc = bind_part(st->scan_key, i + 3, key_column(st, i), &prefix[i], &bound, e);
     rc = rc < 0 ? fail(st, rc, e) : scan_rows(st, &scan, e);
     arena_deinit(&bound);
-    return rc;
-}
-
-struct scan_on {
-    struct state *st;
-    struct scan scan;
-    struct err *err;
-};
-
-// Passes a row on, and notes its key if the scan stops there.
-static int scan_on_row(void *arg, const struct state_key *k, struct bytes blob)
-{
-    const struct scan_on *on = arg;
-    struct state *st = on->st;
-    int stop = on->scan.each(on->scan.arg, k, blob), rc = 0;
-
-    if (stop <= 0)
-        return stop;
-    arena_reset(&st->stop_arena);
-    st->stopped_at = arena_alloc(&st->stop_arena, (size_t)st->n_key * sizeof *st->stopped_at);
-    for (int i = 0; i < st->n_key && rc == 0; i++) {
-        struct value v = {0};
-
-        rc = cell_read(on->scan.s, 3 + i, NULL, &st->stop_arena, &v, on->err);
-        st->stopped_at[i] = value_copy(&v, &st->stop_arena);
-    }
-    return rc < 0 ? rc : stop;
-}
-
-static int state_scan_on(struct state *st, bool first,
-                         int (*each)(void *arg, const struct state_key *k, struct bytes blob),
-                         void *arg, struct err *e)
-{
-    struct scan_on on = {st, {.each = each, .arg = arg}, e};
-    int rc = state_prepare_scan_on(st, !first, &on.scan.s, e);
-
-    ASSERT(first || st->stopped_at != NULL);
-    for (int i = 0; !first && i < st->n_key && rc == 0; i++)
-        rc = cell_bind(on.scan.s, i + 1, &any_key, &st->stopped_at[i], &st->stop_arena, e);
-    rc = rc < 0 ? fail(st, rc, e) : scan_rows(st, &(struct scan){on.scan.s, scan_on_row, &on}, e);
-    db_stmt_free(on.scan.s);
     return rc;
 }
 

@@ -82,6 +82,10 @@ int state_bind_key(const struct state *st, struct db_stmt *s, int param, const s
 int state_read_part(struct state *st, struct db_stmt *s, int part, struct arena *a,
                     struct value *out, struct err *e) LEAT_CHECKED;
 
+// The scan_on of struct states_ops (state_scan_on.c).
+int state_scan_on(struct state *st, bool first,
+                  int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
+                  struct err *e);
 // The get_many of struct states_ops (readahead.c).
 int state_get_many(struct state *st, const struct state_key *keys, int n,
                    int (*each)(void *arg, int i, struct bytes blob), void *arg, struct err *e);

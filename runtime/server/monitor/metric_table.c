@@ -52,7 +52,7 @@ static const struct metric jobs[] = {
     {"leat_job_memory_share_bytes",
      "gauge",
      {"job"},
-     .help = "The job's share of the memory budget. Less than 256 MiB can slow down a backlog."},
+     .help = "The job's share of the memory budget. About half of it can hold state."},
     {"leat_job_second_core_records_total",
      "counter",
      {"job"},

@@ -8,11 +8,13 @@ Only Threads runs under a sanitizer. With LEAT_LONG, a hundred jobs run within 5
 import os
 import random
 import re
+import shutil
 import sqlite3
 import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -128,7 +130,7 @@ class ManyJobs(Case):
 
 
 class OneJob(Case):
-    def test_a_lone_job_gets_a_full_share_and_gives_it_back_when_idle(self) -> None:
+    def test_a_lone_job_gets_most_of_the_budget_and_gives_it_back_when_idle(self) -> None:
         s = self.server("-t", "in=1", fail="soon_idle", settings='return { memory = "2GiB" }')
         s.args += write_jobs(s, {"j": f'local input = from "in"\n{SHAPES[0]}'})
         s.start()
@@ -140,7 +142,7 @@ class OneJob(Case):
 
         def has_full_share() -> bool:
             s.produce("in", {"id": 1})
-            return metric(s, "leat_job_memory_share_bytes") == [256 * MIB]
+            return metric(s, "leat_job_memory_share_bytes")[0] > 1024 * MIB
 
         until("the job has a full share again", has_full_share)
 
@@ -215,6 +217,120 @@ class Results(Case):
         for name, rows in self.rows("erratic_memory").items():
             self.assertTrue(rows, name)
             self.assertEqual(sorted(set(rows) ^ set(expected[name]))[:8], [], name)
+
+
+# Each job keeps 8 kB for each key, in state that is resident while memory allows it.
+PADDED = """local input = from "in" { time = "ts", disorder = "1h", idle = false }
+local padded = input :where "v > 0" :map(function(r)
+  return { id = r.id, g = r.id % 7, v = r.v, pad = string.rep("x", 8000) .. r.v } end) :by "id"
+"""
+DIGEST = """ :by "id" :aggregate { n = count(), total = sum "v + len(pad)" }
+  :name "digest" :into "t" """
+RESIDENT = {
+    "timers": """padded :process { state = { v = 0, pad = "" }, ttl = "9h",
+        on = function(r, ctx)
+          ctx.state.v, ctx.state.pad = ctx.state.v + r.v, r.pad
+          ctx:timer("t", ctx.time + dur "2h")
+        end,
+        timer = function(_, ctx) return { id = ctx.key, v = ctx.state.v, pad = ctx.state.pad } end
+      }"""
+    + DIGEST,
+    "sessions": """padded :window { gap = "2h" } :aggregate { v = sum "v", pad = max "pad" }
+      :final()"""
+    + DIGEST,
+    "sessions_in_a_table": """padded :by("g", "id") :window { gap = "2h" }
+      :aggregate { v = sum "v", pad = max "pad" } :into "visits"
+    view "t" [[ select id, count(*) as n, sum(v) as total from visits group by id ]]
+      { materialized = true, key = "id" }""",
+    "join": """padded :join(input :where "v < 0" :by "id", { as = "o", within = { "0s", "2h" },
+      kind = "left" }) :select { "id", "pad", v = "v + coalesce(o.v, 0)" }"""
+    + DIGEST,
+    "sort": 'padded :sort() :lag { was = "v" } :select { "id", "pad", v = "v + coalesce(was, 0)" }'
+    + DIGEST,
+}
+
+
+class LargeState(Case):
+    """Writes about 40 MiB of each kind of state, and continues from copies of that directory."""
+
+    KEYS, LITTLE = 5000, 48
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        case = cls()
+        cls.addClassCleanup(case.doCleanups)
+        cls.written = s = case.start("2GiB")
+        s.produce("in", *({"id": i, "v": i + 1, "ts": cls.time(i)} for i in range(cls.KEYS)))
+        for name in RESIDENT:
+            s.settled(name)
+        s.terminate()
+        s = case.start("2GiB", cls.written)
+        cls.expected, cls.peak = case.finish(s), mib_of(s, "VmHWM")
+        s.close()
+
+    @staticmethod
+    def time(ms: int) -> int:
+        return 1_700_000_000_000 + ms
+
+    def prepare(self, budget: str, source: Server | None, fail: str = "") -> Server:
+        s = self.server("-t", "in=1", "--memory", budget, fail=fail)
+        s.args += write_jobs(s, {name: PADDED + code for name, code in RESIDENT.items()})
+        if source:
+            shutil.copytree(source.data, s.data, symlinks=True, dirs_exist_ok=True)
+        return s
+
+    def start(self, budget: str, source: Server | None = None, fail: str = "") -> Server:
+        s = self.prepare(budget, source, fail)
+        s.start()
+        return s
+
+    def finish(self, s: Server) -> dict[str, list]:
+        """Changes some of the keys, and then lets everything expire."""
+        ids = range(0, self.KEYS, 17)
+        s.produce("in", *({"id": i, "v": (-1) ** i * 3, "ts": self.time(9000 + i)} for i in ids))
+        s.produce("in", {"id": -1, "v": 0, "ts": self.time(5 * 3_600_000)})
+
+        def select(name: str, sql: str) -> list:
+            with closing(
+                sqlite3.connect(f"file:{s.data}/jobs/{name}/1.db?mode=ro", uri=True)
+            ) as db:
+                return sorted(db.execute(sql))
+
+        def has_emitted_all(name: str) -> bool:
+            if name == "sessions_in_a_table":
+                return select(name, "select count(_leat_state) from visits") == [(0,)]
+            n = self.KEYS + (len(ids[::2]) if name in ("join", "sort") else 0)
+            return select(name, "select sum(n) from t") == [(n,)]
+
+        for name in RESIDENT:
+            until(f"{name} has emitted everything", partial(has_emitted_all, name), 300)
+            self.assertEqual(s.settled(name)["parked"], 0)
+        return {name: select(name, "select id, n, total from t") for name in RESIDENT}
+
+    def test_it_opens_and_runs_within_a_little_budget(self) -> None:
+        s = self.start(f"{self.LITTLE}MiB", self.written)
+        self.assertEqual(self.finish(s), self.expected)
+        self.assertGreater(self.peak, 200)
+        self.assertLess(mib_of(s, "VmHWM"), self.LITTLE)
+
+    @unittest.skipIf(BUILD == "release", "needs failpoints")
+    def test_a_crash_between_two_slices_loses_nothing(self) -> None:
+        s = self.prepare(f"{self.LITTLE}MiB", self.written)
+        usual = dict(s.env)
+        s.env["LEAT_FAIL"] += ",before_commit=kill@60"
+        s.launch()
+        self.assertEqual(s.process.wait(900), -9)
+        s.env = usual
+        s.args[s.args.index("--memory") + 1] = "2GiB"  # which loads what is partly spilled
+        s.start()
+        self.assertEqual(self.finish(s), self.expected)
+
+    @unittest.skipIf(BUILD == "release", "needs failpoints")
+    def test_an_idle_server_gives_it_back(self) -> None:
+        s = self.start("2GiB", self.written, "soon_idle")
+        until("it is loaded", lambda: mib_of(s, "VmHWM") > 200, 900)
+        until("the system has the memory", lambda: mib_of(s, "VmRSS") < 110, 900)
+        self.assertEqual(self.finish(s), self.expected)
 
 
 class Replay(Case):

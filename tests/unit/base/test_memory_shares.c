@@ -27,6 +27,11 @@ static const struct cgroup_case {
     {5000, {{"m", "4:cpu:/\n"}, {"memory"}, {"memory/memory.limit_in_bytes", "800"}}},
     {5000,
      {{"m", "4:memory:/\n"}, {"memory"}, {"memory/memory.limit_in_bytes", "9223372036854771712"}}},
+    {300,
+     {{"m", "9:memory:/task/container\n"},
+      {"memory"},
+      {"memory/memory.limit_in_bytes", "9223372036854771712"},
+      {"memory/memory.stat", "rss 8\nhierarchical_memory_limit 400\nhierarchical_memsw_limit 9\n"}}},
 };
 
 static int64_t limit_in(const struct cgroup_case *c)
@@ -61,7 +66,7 @@ static void test_the_default_follows_the_smallest_limit(void **state)
 
 static void test_a_lone_job_has_its_full_limits(void **state)
 {
-    struct memory_demand alone = {MEMORY_STEADY, MEMORY_STEADY, 0};
+    struct memory_demand alone = {MEMORY_STEADY, MEMORY_STEADY, 0, 0};
     struct memory_limits l = memory_limits_of(memory_share(256 * MIB, alone));
 
     (void)state;
@@ -69,17 +74,47 @@ static void test_a_lone_job_has_its_full_limits(void **state)
     assert_true(l.queue == 32 * MIB && l.input == 32 * MIB && l.decodes_ahead);
 }
 
+static void test_a_large_share_goes_to_state_and_pages_and_not_to_a_step(void **state)
+{
+    struct memory_limits roomy = memory_limits_of(MEMORY_SHARE_ROOMY);
+
+    (void)state;
+    for (int64_t pool = 512 * MIB; pool <= 1024 * 1024 * MIB; pool *= 2) {
+        struct memory_demand alone = {MEMORY_STEADY, MEMORY_STEADY, 0, 0};
+        struct memory_limits l = memory_limits_of(memory_share(pool, alone));
+
+        assert_in_range(l.cache, pool / 3, l.step - l.queue - roomy.queue);
+        assert_in_range(l.pages, 2 * roomy.pages, INT32_MAX);
+        assert_true(l.step + l.pages + l.input <= pool);
+        assert_true(l.growth == roomy.step && l.queue <= l.growth);
+    }
+}
+
+static void test_a_job_may_use_what_the_others_do_not_claim(void **state)
+{
+    struct memory_demand d = {MEMORY_STEADY, INT64_C(8) * MEMORY_STEADY, 0, 0};
+    int64_t pool = 8192 * MIB, fair = memory_share(pool, d);
+
+    (void)state;
+    d.taken = 7 * memory_claim(fair, 0);
+    d.spare = 7 * fair - d.taken;
+    assert_int_equal(fair, 1024 * MIB);
+    assert_int_equal(memory_share(pool, d), 6144 * MIB);
+    d.activity = MEMORY_IDLE;
+    assert_int_equal(memory_share(pool, d), 64 * MIB);
+}
+
 static void test_jobs_that_arrive_in_turn_exceed_the_pool_only_by_their_minimum(void **state)
 {
     (void)state;
     for (int64_t pool = 0; pool < 4000 * MIB; pool += 37 * MIB) {
-        struct memory_demand d = {MEMORY_LAGGING, 0, 0};
+        struct memory_demand d = {MEMORY_LAGGING, 0, 0, 0};
 
         for (int i = 0; i < 100; i++) {
             d.weights += d.activity;
             int64_t share = memory_share(pool, d);
-            d.taken += share;
-            assert_in_range(share, MEMORY_SHARE_MIN, MEMORY_SHARE_MAX);
+            d.taken += memory_claim(share, 0);
+            assert_in_range(share, MEMORY_SHARE_MIN, pool + MEMORY_SHARE_MIN);
             assert_true(d.taken <= pool || share == MEMORY_SHARE_MIN);
         }
     }
@@ -98,6 +133,8 @@ int suite_base_memory_shares(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_default_follows_the_smallest_limit),
         cmocka_unit_test(test_a_lone_job_has_its_full_limits),
+        cmocka_unit_test(test_a_large_share_goes_to_state_and_pages_and_not_to_a_step),
+        cmocka_unit_test(test_a_job_may_use_what_the_others_do_not_claim),
         cmocka_unit_test(test_jobs_that_arrive_in_turn_exceed_the_pool_only_by_their_minimum),
         cmocka_unit_test(test_the_pool_shrinks_at_once_and_grows_gradually)};
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "runtime/db/db.h"
+#include "runtime/db/db_page_cache_sizing.h"
 #include "tests/support/unit.h"
 
 static int64_t spare_after(struct db *db, const char *sql)
@@ -49,9 +50,46 @@ static void an_ineffective_cache_is_released(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
+static int64_t size_after(struct db *db, const char *sql)
+{
+    assert_int_equal(db_exec(db, sql, NULL), 0);
+    assert_int_equal(db_spare_cache(db), 0);
+    return db_cache_limit(db);
+}
+
+static void a_cache_grows_only_while_pages_are_read(void **state)
+{
+    enum { MIB = 1024 * 1024 };
+    char dir[] = "/tmp/leat-db-XXXXXX", path[64];
+    struct db *db;
+    struct db_options o = {.mode = DB_WRITER, .create = true, .cache_bytes = MIB};
+    const char *sweep = "update t set n = n + 1";
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/t.db", dir);
+    assert_int_equal(db_open(&db, path, &o, NULL), 0);
+    db_cache_set_limit(db, INT64_C(64) * MIB);
+    assert_int_equal(size_after(db, "create table t (id integer primary key, n, pad)"), MIB);
+    assert_int_equal(size_after(db, "with recursive c(i) as (select 1 union all select i + 1 from c "
+                                    "limit 14000) insert into t select i, 2, zeroblob(200) from c"),
+                     MIB);
+    assert_int_equal(size_after(db, sweep), 2 * MIB);
+    for (int i = 0; i < 8; i++)
+        assert_in_range(size_after(db, sweep), 4 * MIB, 8 * MIB);
+    db_cache_set_limit(db, INT64_C(3) * MIB);
+    assert_int_equal(db_cache_limit(db), 3 * MIB);
+    db_cache_release(db);
+    assert_int_equal(db_cache_limit(db), MIB);
+    db_close(db);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(dir), 0);
+}
+
 int suite_db_cache(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_ineffective_cache_is_released)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(an_ineffective_cache_is_released),
+                                       cmocka_unit_test(a_cache_grows_only_while_pages_are_read)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
