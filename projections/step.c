@@ -31,6 +31,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_housekeeping.h"
+#include "runtime/db/db_page_cache_sizing.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/editions/recompute_advice.h"
 
@@ -125,7 +126,7 @@ static int make_room(struct jobfile *jf, struct err *e)
     int rc;
 
     if (!jf->was_full)
-        return db_checkpoint(jf->db, CHECKPOINT_BYTES, e);
+        return db_checkpoint(jf->db, db_cache_checkpoint_bytes(jf->db, CHECKPOINT_BYTES), e);
     rc = db_empty_wal(jf->db, e);
     if (rc == LEAT_EBUSY && e != NULL && e->tag == ERR_TAG_UNREPLICATED)
         return rc;

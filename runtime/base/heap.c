@@ -3,9 +3,12 @@
 
 #include <malloc.h>
 #include <stdarg.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define KEPT_BLOCK_BYTES (8 * 1024 * 1024)
 #define KEPT_BYTES (16 * 1024 * 1024) // free memory at an arena's end, before it is given back
@@ -87,12 +90,22 @@ void *heap_alloc(size_t n)
     return p;
 }
 
+// A large zeroed block is a hash table or a filter, in which nearly every access misses the TLB.
+static void use_huge_pages(void *p, size_t n)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), head = (uintptr_t)p % page;
+
+    (void)madvise((char *)p - head, n + head, MADV_HUGEPAGE);
+}
+
 void *heap_zalloc(size_t n)
 {
     void *p = calloc(1, n ? n : 1);
 
     if (p == NULL)
         heap_exhausted(n);
+    if (n >= KEPT_BLOCK_BYTES)
+        use_huge_pages(p, n);
     return p;
 }
 

@@ -233,7 +233,8 @@ static bool is_lock_busy(sqlite3_file *f, int lock, int mode)
 // Probes the read locks as a checkpoint does. The positions, in words, are those of the documented
 // WAL index. A reader with lock 0 uses only the database file, and so blocks every checkpoint.
 // Readers share their locks, so an exclusive holder is a running checkpoint.
-static int64_t held_frames(sqlite3_file *f)
+// A reader that is at most `recent` frames behind has not made the WAL as large as it is.
+static int64_t held_frames(sqlite3_file *f, int64_t recent)
 {
     enum { REGION_BYTES = 32768, AT_FRAMES = 4, AT_BACKFILLED = 24, AT_MARKS = 25 };
     enum { FIRST_READ_LOCK = 3, READ_LOCKS = 5 };
@@ -245,7 +246,7 @@ static int64_t held_frames(sqlite3_file *f)
     uint32_t frames = index[AT_FRAMES];
 
     for (int i = 0; i < READ_LOCKS; i++) {
-        if (index[i == 0 ? AT_BACKFILLED : AT_MARKS + i] >= frames)
+        if (index[i == 0 ? AT_BACKFILLED : AT_MARKS + i] + recent >= frames)
             continue;
         if (is_lock_busy(f, FIRST_READ_LOCK + i, SQLITE_SHM_EXCLUSIVE) &&
             !is_lock_busy(f, FIRST_READ_LOCK + i, SQLITE_SHM_SHARED))
@@ -263,7 +264,7 @@ int64_t db_held_wal_bytes(const char *path)
         db_open(&db, path, &(struct db_options){.mode = DB_READER}, NULL) != 0)
         return 0;
     (void)sqlite3_file_control(db->h, "main", SQLITE_FCNTL_FILE_POINTER, (void *)&file);
-    int64_t bytes = held_frames(file) * db->page_bytes;
+    int64_t bytes = held_frames(file, HELD_WAL_BYTES / 2 / db->page_bytes) * db->page_bytes;
 
     db_close(db);
     return bytes >= HELD_WAL_BYTES ? bytes : 0;

@@ -118,6 +118,7 @@ struct db {
     struct {
         int64_t first, wanted, most; // sizes of the cache: at the start, by its reads, by its limit
         int64_t reads;               // the pages read since `wanted` has changed
+        int64_t kept_wal;            // a WAL up to this size is overwritten rather than cut off
     } growth;                        // all 0 until db_cache_set_limit
     struct reader_admission *admission; // what has counted this reader, or NULL
     enum db_cache cache;

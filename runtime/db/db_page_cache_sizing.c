@@ -23,10 +23,13 @@
 
 #include <stdio.h>
 
+#include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_internal.h"
 
 enum { SMALL_SHARE = 8 }; // the small cache is 1/SMALL_SHARE of the full size
+enum { CHECKPOINT_BYTES_MAX = 256 << 20 }; // this bounds a checkpoint's time, and a recovery's
+enum { KEPT_WAL_MAX = 2 * CHECKPOINT_BYTES_MAX };
 
 // The bytes beside each cached page: those that `PRAGMA cache_size` counts, and all of them, with
 // the headers of the cache and of malloc.
@@ -60,16 +63,21 @@ static int64_t size_of(const struct db *db, enum db_cache cache)
     return cache == DB_CACHE_SMALL ? db->cache_bytes / SMALL_SHARE : db->cache_bytes;
 }
 
-static bool resize(struct db *db, int64_t bytes)
+static bool set_pragma(struct db *db, const char *name, int64_t value)
 {
     char sql[64];
 
-    bytes = bytes / (db->page_bytes + PAGE_OVERHEAD) * (db->page_bytes + COUNTED_OVERHEAD);
-    snprintf(sql, sizeof sql, "PRAGMA cache_size=-%lld", (long long)(bytes / 1024));
+    snprintf(sql, sizeof sql, "PRAGMA %s=%lld", name, (long long)value);
     db->trusted = true;
     int rc = db_exec(db, sql, NULL);
     db->trusted = false;
     return rc == 0;
+}
+
+static bool resize(struct db *db, int64_t bytes)
+{
+    bytes = bytes / (db->page_bytes + PAGE_OVERHEAD) * (db->page_bytes + COUNTED_OVERHEAD);
+    return set_pragma(db, "cache_size", -(bytes / 1024));
 }
 
 int64_t db_cache_limit(const struct db *db)
@@ -85,11 +93,19 @@ static void want(struct db *db, int64_t bytes)
         db->cache_bytes = bytes;
 }
 
+static void keep_wal(struct db *db, int64_t bytes)
+{
+    if (bytes != db->growth.kept_wal &&
+        set_pragma(db, "journal_size_limit", max_i64(bytes, WAL_BYTES_MAX)))
+        db->growth.kept_wal = bytes;
+}
+
 void db_cache_set_limit(struct db *db, int64_t bytes)
 {
     if (db->growth.first == 0)
         db->growth.first = db->growth.wanted = db->cache_bytes;
     db->growth.most = bytes;
+    keep_wal(db, bytes / 2 > WAL_BYTES_MAX ? min_i64(bytes / 2, KEPT_WAL_MAX) : 0);
     want(db, db->growth.wanted);
 }
 
@@ -99,6 +115,16 @@ int64_t db_cache_used(struct db *db)
 
     (void)sqlite3_db_status(db->h, SQLITE_DBSTATUS_CACHE_USED, &bytes, &highest, 0);
     return bytes;
+}
+
+// Such a writer changes the same pages in every commit, and a checkpoint copies each only once. A
+// replicated WAL stays small, because it is the shipper's queue.
+int64_t db_cache_checkpoint_bytes(const struct db *db, int64_t usual)
+{
+    if (db->growth.first == 0 || db->cache_bytes <= db->growth.first ||
+        (db->vfs != NULL && db->vfs->captured != NULL))
+        return usual;
+    return max_i64(usual, min_i64(2 * db->cache_bytes, CHECKPOINT_BYTES_MAX));
 }
 
 void db_cache_release(struct db *db)

@@ -13,6 +13,9 @@ int64_t db_cache_limit(const struct db *db);
 // error the old size stays.
 void db_cache_set_limit(struct db *db, int64_t bytes);
 int64_t db_cache_used(struct db *db);
+// Returns the size of the WAL from which a busy writer checkpoints: `usual`, or more once its cache
+// has grown.
+int64_t db_cache_checkpoint_bytes(const struct db *db, int64_t usual);
 // Frees the pages that are not in use. The cache has to grow again.
 void db_cache_release(struct db *db);
 

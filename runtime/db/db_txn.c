@@ -237,9 +237,11 @@ static int try_checkpoint(struct db *db, int mode, int *in_wal, int *done)
 // Frames are not whole pages of the machine: writing over old ones reads each of them first, unless
 // the machine still has it. After a commit so large that it may not, the WAL is cut off, if no
 // reader is in the way; small commits go on over the old bytes, whose place on the disk is settled.
+// With much memory the machine does still have it, and new pages would cost more.
 static int checkpoint(struct db *db, int *in_wal, int *done)
 {
-    bool cuts = db->commit_pages * db->page_bytes >= WAL_CUT_BYTES;
+    bool cuts = db->commit_pages * db->page_bytes >= WAL_CUT_BYTES &&
+                (is_captured(db) || db_wal_bytes(db) > db->growth.kept_wal);
 
     return try_checkpoint(db, cuts ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE, in_wal,
                           done);

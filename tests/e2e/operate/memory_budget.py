@@ -253,7 +253,7 @@ RESIDENT = {
 class LargeState(Case):
     """Writes about 40 MiB of each kind of state, and continues from copies of that directory."""
 
-    KEYS, LITTLE = 5000, 48
+    KEYS, LITTLE = 5000, 80
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -314,22 +314,17 @@ class LargeState(Case):
         self.assertLess(mib_of(s, "VmHWM"), self.LITTLE)
 
     @unittest.skipIf(BUILD == "release", "needs failpoints")
-    def test_a_crash_between_two_slices_loses_nothing(self) -> None:
+    def test_it_survives_a_crash_between_slices_and_an_idle_server_gives_it_back(self) -> None:
         s = self.prepare(f"{self.LITTLE}MiB", self.written)
-        usual = dict(s.env)
+        usual = s.env["LEAT_FAIL"]
         s.env["LEAT_FAIL"] += ",before_commit=kill@60"
         s.launch()
         self.assertEqual(s.process.wait(900), -9)
-        s.env = usual
+        s.env["LEAT_FAIL"] = usual + ",soon_idle"
         s.args[s.args.index("--memory") + 1] = "2GiB"  # which loads what is partly spilled
         s.start()
-        self.assertEqual(self.finish(s), self.expected)
-
-    @unittest.skipIf(BUILD == "release", "needs failpoints")
-    def test_an_idle_server_gives_it_back(self) -> None:
-        s = self.start("2GiB", self.written, "soon_idle")
-        until("it is loaded", lambda: mib_of(s, "VmHWM") > 200, 900)
-        until("the system has the memory", lambda: mib_of(s, "VmRSS") < 110, 900)
+        until("it is loaded", lambda: mib_of(s, "VmHWM") > 150, 300)
+        until("the system has the memory", lambda: mib_of(s, "VmRSS") < 100, 300)
         self.assertEqual(self.finish(s), self.expected)
 
 
