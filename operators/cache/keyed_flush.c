@@ -17,9 +17,9 @@
 
 #if LEAT_TESTING
 #define RESIDENT_BYTES ((size_t)64 * 1024) // the most memory that keys may take under the marker
-#define REWRITE_ROWS 2 // the fewest changed rows for which the table is rewritten
+#define REWRITE_ROWS 2  // the fewest changed rows for which the table is rewritten
 #define SPILL_KEYS 4096 // the most unchanged keys that one flush indexes for lack of memory
-#define INDEX_ROWS 5   // the most index rows that are sorted together
+#define INDEX_ROWS 5    // the most index rows that are sorted together
 #else
 #define RESIDENT_BYTES JOB_CACHE_BYTES
 #define REWRITE_ROWS 256

@@ -12,9 +12,9 @@
 struct waiting_records {
     struct record_blocks blocks;
     struct lanes rows;
-    bool fast;     // new records go into `blocks`; otherwise into `rows`
-    bool loaded;   // `blocks` and `has_rows` have been read from the database
-    bool has_rows; // `rows` may have records
+    bool fast;      // new records go into `blocks`; otherwise into `rows`
+    bool loaded;    // `blocks` and `has_rows` have been read from the database
+    bool has_rows;  // `rows` may have records
     size_t settled; // the memory of `blocks` after the last flush or load
     // Whether the kinds of the keys in `rows` must still be known after a restart.
     bool finds_kinds;

@@ -91,7 +91,7 @@ static bool is_too_large(const struct sessions *x)
                            operator_resident_limit(&x->op, RESIDENT_BYTES_MAX);
 }
 
-// Has the flush write up to `most` more sessions that lack an index row. Returns true if that is all.
+// Has the flush write up to `most` more sessions without an index row. Returns true if that is all.
 static bool dirty_unindexed(struct sessions *x, size_t most)
 {
     void *entry;

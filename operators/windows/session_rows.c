@@ -132,7 +132,7 @@ int session_rows_load_all(struct sessions *x, size_t bytes, struct err *e)
     return rc;
 }
 
-// A slice begins with the last key of the previous one, in all its spellings, so it needs more keys.
+// A slice begins with all spellings of the last key of the previous one, so it needs more keys.
 int session_rows_load_slice(struct sessions *x, bool first, size_t bytes, struct err *e)
 {
     struct loading l = {.x = x, .bytes_max = bytes, .keys_min = SLICE_KEYS_MIN, .err = e};

@@ -122,8 +122,9 @@ int64_t memory_budget_renew(struct memory_account *a, enum memory_activity activ
     a->activity = activity;
     // A job keeps what it has of its fair share, even while others have yet to give back.
     int64_t taken = min_i64(budget.claims, budget.pool) - claim_of(a);
-    int64_t share = memory_share(budget.pool, (struct memory_demand){activity, budget.weights, taken,
-                                                                     spare_of_all() - spare_of(a)});
+    int64_t share =
+        memory_share(budget.pool, (struct memory_demand){activity, budget.weights, taken,
+                                                         spare_of_all() - spare_of(a)});
     budget.claims -= claim_of(a);
     a->use = use;
     a->share = share;

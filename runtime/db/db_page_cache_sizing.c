@@ -27,7 +27,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_internal.h"
 
-enum { SMALL_SHARE = 8 }; // the small cache is 1/SMALL_SHARE of the full size
+enum { SMALL_SHARE = 8 };                  // the small cache is 1/SMALL_SHARE of the full size
 enum { CHECKPOINT_BYTES_MAX = 256 << 20 }; // this bounds a checkpoint's time, and a recovery's
 enum { KEPT_WAL_MAX = 2 * CHECKPOINT_BYTES_MAX };
 

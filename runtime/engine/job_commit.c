@@ -38,7 +38,7 @@
 enum { DEFER_LAG = LEAT_TESTING ? 8 : 10000 };
 // The output bytes, in all and for each output partition, that make up for the syncs of a commit.
 enum { DUE_BYTES = 4 << 20, DUE_PARTITION_BYTES = 1 << 20 };
-enum { TRIM_BYTES = 8 << 20 }; // less memory than this is not worth a walk through the heap
+enum { TRIM_BYTES = 8 << 20 };      // less memory than this is not worth a walk through the heap
 enum { LENT_BYTES_MAX = 96 << 20 }; // the size of a commit stays bounded under any share
 
 void job_commit_init(struct job *j)

@@ -38,8 +38,8 @@ struct job_memory_host {
 // Puts a job under the budget, before its first turn. Any other job keeps its limits.
 void job_memory_open(struct job *j, const struct job_memory_host *host);
 void job_memory_close(struct job *j);
-// Before a step: spills a slice of stored state that is too large to load. Returns 1 if the job must
-// be turned again instead of taking the step.
+// Before a step: spills a slice of stored state that is too large to load. Returns 1 if the job
+// must be turned again instead of taking the step.
 int job_memory_fit(struct job *j, struct err *e) LEAT_CHECKED;
 // Tests whether the job needs a step to spill state, even without records.
 bool job_memory_wants_step(const struct job *j);

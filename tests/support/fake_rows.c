@@ -3,6 +3,7 @@
 // State rows of the fake, as lists in SQL order, and its faults.
 #include "runtime/base/heap.h"
 #include "tests/support/fake_run.h"
+#include "runtime/engine/state_blocks.h"
 
 int fake_fault(struct run *r, struct err *e)
 {
@@ -293,3 +294,25 @@ const struct states_ops fake_states_ops = {.open = states_open,
                                            .scan = state_scan,
                                            .scan_key = state_scan_key,
                                            .purge = state_purge};
+
+// --- resident state ---
+
+size_t operator_resident_limit(const struct operator *o, size_t bytes)
+{
+    return operator_memory_limit(o, bytes);
+}
+
+size_t operator_load_limit(const struct operator *o)
+{
+    return operator_memory_allowance(o);
+}
+
+size_t operator_spill_limit(const struct operator *o)
+{
+    return operator_memory_allowance(o);
+}
+
+void operator_spills_more(struct operator *o)
+{
+    (void)o;
+}

@@ -787,26 +787,6 @@ const char *fake_text(struct run *r)
     return buf_cstr(&r->text);
 }
 
-size_t operator_resident_limit(const struct operator *o, size_t bytes)
-{
-    return operator_memory_limit(o, bytes);
-}
-
-size_t operator_load_limit(const struct operator *o)
-{
-    return o->run->cache_bytes;
-}
-
-size_t operator_spill_limit(const struct operator *o)
-{
-    return o->run->cache_bytes;
-}
-
-void operator_spills_more(struct operator *o)
-{
-    (void)o;
-}
-
 size_t operator_memory_limit(const struct operator *o, size_t bytes)
 {
     (void)o;

@@ -31,7 +31,8 @@ static const struct cgroup_case {
      {{"m", "9:memory:/task/container\n"},
       {"memory"},
       {"memory/memory.limit_in_bytes", "9223372036854771712"},
-      {"memory/memory.stat", "rss 8\nhierarchical_memory_limit 400\nhierarchical_memsw_limit 9\n"}}},
+      {"memory/memory.stat",
+       "rss 8\nhierarchical_memory_limit 400\nhierarchical_memsw_limit 9\n"}}},
 };
 
 static int64_t limit_in(const struct cgroup_case *c)

@@ -71,8 +71,9 @@ static void a_cache_grows_only_while_pages_are_read(void **state)
     assert_int_equal(db_open(&db, path, &o, NULL), 0);
     db_cache_set_limit(db, INT64_C(64) * MIB);
     assert_int_equal(size_after(db, "create table t (id integer primary key, n, pad)"), MIB);
-    assert_int_equal(size_after(db, "with recursive c(i) as (select 1 union all select i + 1 from c "
-                                    "limit 14000) insert into t select i, 2, zeroblob(200) from c"),
+    assert_int_equal(size_after(db,
+                                "with recursive c(i) as (select 1 union all select i + 1 from c "
+                                "limit 14000) insert into t select i, 2, zeroblob(200) from c"),
                      MIB);
     assert_int_equal(size_after(db, sweep), 2 * MIB);
     for (int i = 0; i < 8; i++)
