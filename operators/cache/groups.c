@@ -3,7 +3,6 @@
 
 #include "operators/cache/prefetch.h"
 #include "runtime/base/array.h"
-#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 
 #define LINE_BYTES 64
@@ -127,12 +126,6 @@ static bool owns_no_memory(const struct groups *gs)
     return gs->key_bytes == 0 && (gs->drop == NULL || (gs->owned != NULL && *gs->owned == 0));
 }
 
-static void push_free(struct groups *gs, struct group *g)
-{
-    memcpy(&g->key, &gs->free, sizeof(gs->free));
-    gs->free = g;
-}
-
 static void group_free(struct groups *gs, struct group *g)
 {
     if (gs->drop != NULL)
@@ -143,7 +136,8 @@ static void group_free(struct groups *gs, struct group *g)
     }
     gs->key_bytes -= g->exact_n;
     heap_free(g->exact);
-    push_free(gs, g);
+    memcpy(&g->key, &gs->free, sizeof(gs->free));
+    gs->free = g;
     gs->n_groups--;
 }
 
@@ -209,38 +203,9 @@ struct group_window *groups_window_take_first(struct groups *gs)
     return w;
 }
 
-// Frees a window that has most of the groups by mark and sweep, and otherwise returns false. The
-// free list is then in address order, so neither this nor the next window misses the CPU's cache.
-static bool sweep_window(struct groups *gs, const struct group_window *w)
-{
-    size_t size = group_size(gs), per_chunk = groups_per_chunk(gs), n_open = 0;
-
-    if (w->n <= gs->n_chunks * per_chunk / 2 || !owns_no_memory(gs) || !fast_path("group_sweep"))
-        return false;
-    for (size_t i = 0; i < gs->n_windows; i++)
-        n_open += gs->windows[i]->n;
-    if (n_open + w->n != gs->n_groups) // another window is closing
-        return false;
-    for (size_t i = 0; i < gs->n_windows; i++)
-        for (size_t k = 0; k < gs->windows[i]->cap; k++)
-            if (gs->windows[i]->slots[k].group != NULL)
-                gs->windows[i]->slots[k].group->flags |= GROUP_MARKED;
-    gs->free = NULL;
-    for (size_t c = gs->n_chunks, n = gs->chunk_used; c-- > 0; n = per_chunk)
-        while (n-- > 0) {
-            struct group *g = (void *)(line_aligned(gs->chunks[c]) + size * n);
-
-            if (!(g->flags & GROUP_MARKED))
-                push_free(gs, g);
-            g->flags &= ~(uint32_t)GROUP_MARKED;
-        }
-    gs->n_groups = n_open;
-    return true;
-}
-
 void groups_window_free(struct groups *gs, struct group_window *w)
 {
-    for (size_t i = sweep_window(gs, w) ? w->cap : 0; i < w->cap; i++) {
+    for (size_t i = 0; i < w->cap; i++) {
         if (i + PREFETCH_AHEAD < w->cap && w->slots[i + PREFETCH_AHEAD].group != NULL)
             prefetch_bytes(w->slots[i + PREFETCH_AHEAD].group, group_size(gs));
         if (w->slots[i].group != NULL)

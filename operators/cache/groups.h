@@ -25,7 +25,6 @@ enum group_flag {
     GROUP_STORED = 4,     // the group has a row in the database
     GROUP_AWAITED = 8,    // the group's stored row, if any, is not loaded yet (awaited.h)
     GROUP_RECOMPUTE = 16, // recompute the group from its source rows (aggregate_changelog.c)
-    GROUP_MARKED = 32,    // the group is in use; set only while a window is being freed
 };
 
 // With one small accumulator and a short key, a group fills one cache line.

@@ -3,8 +3,7 @@
 // A window ends: each of its groups goes out on OUT_FINAL once, in key order, with the window's
 // last millisecond as event time; then its state is cleared. The clearing is left to the flush,
 // which writes each row once per step. A large window is written at once instead, so that the next
-// window reuses its memory, and a pipelined writer has work while the step goes on. If the step is
-// half full, it ends there: a commit inside the next window would write its rows twice.
+// window reuses its memory, and a pipelined writer has work while the step goes on.
 //
 // A window that is not wholly in memory is read from the state. If it has more than close_rows
 // rows, it is read, emitted and cleared in pieces, lowest keys first, so closing a window needs no
@@ -20,7 +19,6 @@
 #include "operators/cache/groupkey.h"
 #include "operators/windows/window.h"
 #include "runtime/base/array.h"
-#include "runtime/engine/state_blocks.h"
 #include "runtime/plan/plan_columns.h"
 
 #include <string.h>
@@ -300,11 +298,9 @@ int aggregate_close_first(struct aggregate *g, struct err *e)
         return rc;
     ARRAY_PUSH(g->closing, g->n_closing, g->cap_closing, groups_window_take_first(&g->groups));
     bool is_large = w->n >= g->close_rows && !run_is_careful(g->op.run);
-    bool ends_step =
-        is_large && operator_end_step(&g->op, groups_bytes(&g->groups) / g->groups.n_groups * w->n);
 
     // With a parked record, the window may be read from the state again in this step.
-    if (operator_may_defer(&g->op) || (g->writes_at_close && is_large && !ends_step))
+    if (operator_may_defer(&g->op) || (g->writes_at_close && is_large))
         rc = aggregate_flush_closing(g, e);
     return rc < 0 ? rc : operator_pause(&g->op);
 }

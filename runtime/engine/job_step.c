@@ -267,15 +267,8 @@ static bool full(struct job *j)
                           .every_ms = step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms),
                           .parked = job_parked_limit(j)};
 
-    if (j->run.ends_early)
-        return true;
-    if (j->step_records >= j->timing.next_at) {
+    if (j->step_records >= j->timing.next_at)
         s.elapsed_ms = look_at_clock(j);
-        j->run.is_half_full = !j->mode.dictates_steps && !j->whole.enabled &&
-                              j->plan->commit.records <= 0 &&
-                              (s.records >= c.records / 2 || s.elapsed_ms > c.every_ms / 2 ||
-                               fail_switch("steps_half_full"));
-    }
     if (j->step_records % MEMORY_EVERY_RECORDS == 0 && j->step_records > 0)
         s.memory = run_is_full(&j->run) || job_commit_is_due(j);
     return j->run.overrun.met || delivery_buffer_is_full(j->run.deliveries) || step_full(&s, &c);

@@ -21,8 +21,5 @@ size_t operator_memory_limit(const struct operator *o, size_t bytes);
 // Tests whether the running flush belongs to one record, and is undone if that record fails.
 // Another flush follows before the commit.
 bool operator_flush_may_be_undone(const struct operator *o);
-// Reports that the flush would free `bytes` of state for good. If that is most of the job's state
-// and the step is half full, the step ends after this record, and the result is true.
-bool operator_end_step(struct operator *o, size_t bytes);
 
 #endif

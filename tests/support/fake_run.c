@@ -787,12 +787,6 @@ const char *fake_text(struct run *r)
     return buf_cstr(&r->text);
 }
 
-bool operator_end_step(struct operator *o, size_t bytes)
-{
-    (void)o, (void)bytes;
-    return false;
-}
-
 size_t operator_memory_limit(const struct operator *o, size_t bytes)
 {
     (void)o;

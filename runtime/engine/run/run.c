@@ -525,7 +525,7 @@ void run_begin(struct run *r, int64_t now)
     r->view_occurrence = 0;
     r->view_changes = 0;
     r->knows_view_time = false;
-    r->views_full = r->is_half_full = r->ends_early = false;
+    r->views_full = false;
     outputs_begin(&r->out);
     DEBUG_ASSERT(run_is_sound(r));
 }

@@ -116,8 +116,6 @@ struct run {
     const struct plan *plan;
     struct store *store;
     struct run_memory memory;
-    bool is_half_full;        // the step has reached half of its time or of its records
-    bool ends_early;          // an operator has ended the step (operator_end_step)
     struct run_time *time;    // the run's event time, which the job owns (run_event_time.h)
     struct schemas *schemas;  // the job owns them too; NULL for a plan without ids
     struct operator **ops;    // the operators, by node

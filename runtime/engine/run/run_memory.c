@@ -8,7 +8,6 @@
 // down to `cache` bytes, each by the same share of what it holds. The room between the two is what
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
-#include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run.h"
@@ -66,15 +65,6 @@ size_t operator_memory_limit(const struct operator *o, size_t bytes)
 bool operator_flush_may_be_undone(const struct operator *o)
 {
     return o->run->sp;
-}
-
-bool operator_end_step(struct operator *o, size_t bytes)
-{
-    struct run *r = o->run;
-    bool ends = r->is_half_full && bytes > run_held(r) / 2 && fast_path("commit_at_close");
-
-    r->ends_early = r->ends_early || ends;
-    return ends;
 }
 
 // Shrinks each operator to this share of what it holds. Returns the total of those that stay above.

@@ -126,28 +126,27 @@ def outcome(seed, switches):
 
 
 def large_windows(switches):
-    """Returns the rows and the number of commits. In every third minute the groups own memory."""
+    """Returns the rows. In every third minute the groups own memory."""
     rng = random.Random(1)
     records = [{"k": rng.randrange(5000), "at": i * 100 - rng.randrange(900), "x": i}
                for i in range(10, 5400)]
     for r in records:
         r["y"] = str(r["x"]) if r["at"] // 60_000 % 3 == 2 else r["x"]
     records[4000]["x"] = "no number"
-    with server_of(WINDOWS, f"release_memory_limits,steps_half_full,{switches}") as server:
+    with server_of(WINDOWS, f"release_memory_limits,{switches}") as server:
         send(server, records[:2700])
-        commits = select(server, "select count(*) from _leat_commits where records > 0")[0][0]
         server.kill()
         server.start()
         send(server, records[2700:])
         skip_parked(server)
-        return select(server, "select * from minutes"), commits
+        return select(server, "select * from minutes")
 
 
 class LargeWindows(unittest.TestCase):
-    def test_a_step_ends_where_a_window_closes(self):
-        rows, commits = large_windows("plain_commit_at_close,plain_group_sweep")
-        self.assertEqual(large_windows("force_pipeline"), (rows, commits + 4))
-        self.assertEqual(large_windows("force_pipeline,before_sealed_commit=drop@2")[0], rows)
+    def test_writing_at_the_close_gives_the_same_rows(self):
+        rows = large_windows("plain_write_at_close")
+        self.assertEqual(large_windows("force_pipeline"), rows)
+        self.assertEqual(large_windows("force_pipeline,before_sealed_commit=drop@2"), rows)
 
 
 class ResidentState(unittest.TestCase):
