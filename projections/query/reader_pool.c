@@ -37,7 +37,7 @@ static bool readers_are_sound(const struct reader_pool *rs)
         for (int k = 0; k < i; k++)
             if (rs->idle[i] == rs->idle[k])
                 return false;
-    return rs->n_idle >= 0 && rs->n_idle <= READER_POOL_IDLE_MAX;
+    return rs->n_idle >= 0 && rs->n_idle <= READER_POOL_IDLE_MAX && rs->n_idle <= rs->n_open;
 }
 
 void reader_pool_init(struct reader_pool *rs, const struct plan *plan, const char *db)
@@ -60,6 +60,14 @@ void reader_pool_deinit(struct reader_pool *rs)
     pthread_mutex_destroy(&rs->lock);
 }
 
+int reader_pool_open(struct reader_pool *rs, struct query_reader **out, struct err *e)
+{
+    int rc = jobfile_reader(out, rs->plan, rs->db, e);
+
+    rs->n_open += rc == 0;
+    return rc;
+}
+
 struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e)
 {
     struct query_reader *r = NULL;
@@ -69,13 +77,18 @@ struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e)
         r = take_idle(rs);
     DEBUG_ASSERT(readers_are_sound(rs));
     pthread_mutex_unlock(&rs->lock);
-    if (r == NULL && jobfile_reader(&r, rs->plan, rs->db, e) != 0)
-        return NULL;
-    return r;
+    return r != NULL || reader_pool_open(rs, &r, e) == 0 ? r : NULL;
+}
+
+// Gives a reader an equal part of the job's pages.
+static void fit_cache(const struct reader_pool *rs, struct query_reader *r)
+{
+    db_cache_fit_reader(db_of(r), memory_budget_per_job() / BUDGET_PARTS / rs->n_open);
 }
 
 void reader_pool_release(struct reader_pool *rs, struct query_reader *r)
 {
+    fit_cache(rs, r);
     pthread_mutex_lock(&rs->lock);
     bool has_room = n_spare < memory_budget_bytes() / BUDGET_PARTS / CONNECTION_BYTES;
     bool kept = rs->n_idle < (has_room ? READER_POOL_IDLE_MAX : 1);
@@ -86,6 +99,7 @@ void reader_pool_release(struct reader_pool *rs, struct query_reader *r)
         if (db_cache_used(db_of(r)) * rs->n_idle > memory_budget_per_job() / BUDGET_PARTS)
             db_cache_release(db_of(r));
     }
+    rs->n_open -= !kept;
     rs->age = 0;
     DEBUG_ASSERT(readers_are_sound(rs));
     pthread_mutex_unlock(&rs->lock);
@@ -100,8 +114,10 @@ void reader_pool_age(struct reader_pool *rs)
         while (rs->n_idle > 1) {
             struct query_reader *r = take_idle(rs);
             r->ops->close(r);
+            rs->n_open--;
         }
         db_cache_release(db_of(rs->idle[0]));
+        fit_cache(rs, rs->idle[0]);
         memory_budget_freed();
     }
     pthread_mutex_unlock(&rs->lock);

@@ -17,13 +17,16 @@ struct reader_pool {
     pthread_mutex_t lock;
     struct query_reader *idle[READER_POOL_IDLE_MAX];
     int n_idle;
-    int64_t age; // calls of reader_pool_age since a reader was released
+    _Atomic int n_open; // the idle and the borrowed readers
+    int64_t age;        // calls of reader_pool_age since a reader was released
 };
 
 // `plan` and `db` are owned by the caller and must outlive the pool.
 void reader_pool_init(struct reader_pool *rs, const struct plan *plan, const char *db);
 // Closes the readers, and checkpoints the database if they were its last connections.
 void reader_pool_deinit(struct reader_pool *rs);
+// Borrows a new reader, even if one is idle.
+int reader_pool_open(struct reader_pool *rs, struct query_reader **out, struct err *e) LEAT_CHECKED;
 struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e);
 void reader_pool_release(struct reader_pool *rs, struct query_reader *r);
 // Frees all but one empty reader, at the READER_POOL_AGE_MAX-th call since the pool was used.

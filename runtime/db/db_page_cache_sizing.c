@@ -18,6 +18,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/minmax.h"
 #include "runtime/db/db_internal.h"
 
 enum { SMALL_SHARE = 8 }; // the small cache is 1/SMALL_SHARE of the full size
@@ -108,4 +109,16 @@ bool db_commit_rewrote_pages(struct db *db)
     int rc = db_query_int(db, "PRAGMA page_count", &db->file_pages, NULL);
     db->trusted = false;
     return rc == 0 && db->commit_pages > 2 * (db->file_pages - before);
+}
+
+void db_cache_fit_reader(struct db *db, int64_t most)
+{
+    enum { STEP = DB_READER_CACHE_BYTES / 2, BYTES_MAX = 1 << 30 }; // SQLite counts in an int
+    int64_t pages = db_cache_used(db) / (db->page_bytes + COUNTED_OVERHEAD);
+    int64_t bytes = pages * (db->page_bytes + PAGE_OVERHEAD) / STEP * STEP + DB_READER_CACHE_BYTES;
+
+    ASSERT(db->mode == DB_READER);
+    bytes = max_i64(min_i64(bytes, min_i64(most, BYTES_MAX)), DB_READER_CACHE_BYTES);
+    if (bytes != db->cache_bytes && resize(db, bytes))
+        db->cache_bytes = bytes;
 }

@@ -14,5 +14,8 @@ void db_cache_set_limit(struct db *db, int64_t bytes);
 int64_t db_cache_used(struct db *db);
 // Frees the pages that are not in use.
 void db_cache_release(struct db *db);
+// Keeps a reader's limit a little above its use, between DB_READER_CACHE_BYTES and `most`. So the
+// cache grows by what many queries read, and a single scan adds little.
+void db_cache_fit_reader(struct db *db, int64_t most);
 
 #endif

@@ -55,10 +55,10 @@ int fallback_reader_new(struct fallback_reader **out, int version, char *db, str
     struct fallback_reader *s = heap_zalloc(sizeof *s);
 
     *s = (struct fallback_reader){.version = version, .db = db};
-    int rc = jobfile_reader(&s->first, NULL, db, e);
+    reader_pool_init(&s->readers, NULL, db);
+    int rc = reader_pool_open(&s->readers, &s->first, e);
     if (rc == 0)
         rc = read_position(s, e);
-    reader_pool_init(&s->readers, NULL, db);
     if (rc != 0) {
         destroy(&s->http);
         return rc;

@@ -13,6 +13,7 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from itertools import pairwise
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -242,6 +243,33 @@ class Replay(Case):
         self.assertIn("did not fit into one step", count_at(after - 1, code=4))
         why = leat("why", "j", "t", "599", "--data", s.data).out
         self.assertIn("for lack of memory", " ".join(why.split()))
+
+
+class Readers(Case):
+    TABLE_MIB = 10
+
+    def mib_read_by_scans(self, budget: str) -> list[int]:
+        """Scans a table repeatedly, and returns how much the server has read for each scan."""
+        s = self.server("-t", "in=1", "--memory", budget)
+        s.args += write_jobs(s, {"j": f'local input = from "in"\n{SHAPES[0]}\n{SUMS}'})
+        s.start()
+        n_rows = self.TABLE_MIB * MIB // 400
+        s.produce("in", *({"id": i, "n": 1, "pad": "x" * 400} for i in range(n_rows)))
+        s.settled("j")
+        s.terminate()  # no commit and no checkpoint follows, which would empty the cache
+        s.start()
+        s.settled("j")
+        totals = []
+        for _ in range(2 * self.TABLE_MIB):
+            totals.append(int(Path(f"/proc/{s.process.pid}/io").read_text().split()[1]))
+            self.assertEqual(s.get("/q/j/sums").json["keys"], n_rows)
+        return [(after - before) // MIB for before, after in pairwise(totals)]
+
+    def test_the_cache_grows_with_each_query_as_far_as_the_budget_allows(self) -> None:
+        large, small = self.mib_read_by_scans("2GiB"), self.mib_read_by_scans("64MiB")
+        self.assertGreater(large[1], self.TABLE_MIB // 2, large)
+        self.assertEqual(min(large), 0, large)
+        self.assertGreater(min(small), self.TABLE_MIB // 2, small)
 
 
 class Threads(Case):
