@@ -60,6 +60,8 @@ void dispatch_find(struct http_call *c)
     bool read = call_is_read(c);
 
     c->format = http_format_accepted(http_header(c, "Accept"));
+    if (read && strncmp(c->path, "/q/", 3) == 0) // only queries are there
+        return;
     while (*r != NULL && (strcmp((*r)->verb, read ? "GET" : c->verb) != 0 || !has_path(*r, c)))
         r++;
     if (*r == NULL && strcmp(c->verb, "POST") == 0 && command_paths_rewrite(c)) {
