@@ -10,6 +10,7 @@
 // State: n u32, then per item: event time, by, the object.
 #include "operators/aggregates/aggregates.h"
 #include "operators/cache/pack.h"
+#include "operators/cache/prefetch.h"
 #include "runtime/base/limits.h"
 
 struct item {
@@ -58,6 +59,13 @@ static struct item **items_of(struct agg_env *env, struct acc_top *t)
     if (t->items == NULL)
         t->items = block_begin(env, (size_t)env->spec->limit * sizeof(*t->items));
     return t->items;
+}
+
+// Each item is a block of its own, so a walk over them would wait for memory at each one.
+static void prefetch_items(const struct acc_top *t)
+{
+    for (uint64_t i = 0; i < t->n && i < PREFETCH_AHEAD; i++)
+        prefetch_bytes(t->items[i], SIZE_MAX);
 }
 
 // Where it belongs: behind all that are before it or equal.
@@ -138,6 +146,7 @@ static struct value top_result(const struct plan_aggregate *spec, const void *ac
     struct value_array *array = arena_alloc(a, sizeof(*array));
 
     (void)spec;
+    prefetch_items(t);
     array->n = t->n;
     array->items = arena_alloc(a, (t->n + 1) * sizeof(*array->items));
     for (uint64_t i = 0; i < t->n; i++) {
@@ -201,6 +210,7 @@ static void top_drop(void *acc)
 {
     struct acc_top *t = acc;
 
+    prefetch_items(t);
     for (uint64_t i = 0; i < t->n; i++)
         block_free(t->items[i]);
     block_free(t->items);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/cache/groups.h"
 
+#include <stdlib.h>
+
 #include "operators/cache/prefetch.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
@@ -9,6 +11,7 @@
 #define KEY_INLINE_MIN 16
 #define CHUNK_BYTES (64 * 1024)
 #define SLOTS_MIN 8
+#define OWNED_BYTES_SORTED 1024 // groups that own this much on average are freed in address order
 #if LEAT_TESTING
 #define SLOTS_DENSE_MIN 32
 #else
@@ -203,8 +206,19 @@ struct group_window *groups_window_take_first(struct groups *gs)
     return w;
 }
 
+static int compare_addresses(const void *left, const void *right)
+{
+    uintptr_t a = (uintptr_t)((const struct group_slot *)left)->group;
+    uintptr_t b = (uintptr_t)((const struct group_slot *)right)->group;
+
+    return (a > b) - (a < b);
+}
+
 void groups_window_free(struct groups *gs, struct group_window *w)
 {
+    // Groups that were created together own adjacent blocks, which free() merges while cached.
+    if (w->n > 0 && gs->owned != NULL && *gs->owned / gs->n_groups >= OWNED_BYTES_SORTED)
+        qsort(w->slots, w->cap, sizeof *w->slots, compare_addresses);
     for (size_t i = 0; i < w->cap; i++) {
         if (i + PREFETCH_AHEAD < w->cap && w->slots[i + PREFETCH_AHEAD].group != NULL)
             prefetch_bytes(w->slots[i + PREFETCH_AHEAD].group, group_size(gs));
@@ -220,6 +234,23 @@ void groups_window_free(struct groups *gs, struct group_window *w)
 
 // --- the table of a window ---
 
+// A number takes 18 bytes, which is too long for bytes_eq_short alone.
+static bool keys_are_equal(struct bytes a, struct bytes b)
+{
+    if (a.n != b.n || a.n <= 16 || a.n > 32)
+        return bytes_eq_short(a, b);
+    return memcmp(a.p, b.p, 16) == 0 && memcmp(a.p + a.n - 16, b.p + a.n - 16, 16) == 0;
+}
+
+void groups_prefetch_from(const struct groups *gs, int64_t start, uint64_t hash)
+{
+    size_t first = window_index(gs, start);
+
+    for (size_t i = first; i < gs->n_windows && i < first + PREFETCH_AHEAD; i++)
+        if (gs->windows[i]->cap > 0)
+            prefetch_line(gs->windows[i]->slots[hash & (gs->windows[i]->cap - 1)].group);
+}
+
 struct group *group_find(const struct group_window *w, struct bytes key, uint64_t hash)
 {
     if (w->cap == 0)
@@ -229,7 +260,7 @@ struct group *group_find(const struct group_window *w, struct bytes key, uint64_
 
         if (s->group == NULL)
             return NULL;
-        if (s->hash == hash && bytes_eq_short(group_key(s->group), key))
+        if (s->hash == hash && keys_are_equal(group_key(s->group), key))
             return s->group;
     }
 }

@@ -41,18 +41,26 @@ void pack_run(struct buf *out, struct bytes s)
     buf_append_bytes(out, s);
 }
 
+// Writes the document in place, and then moves it to make room for its length.
 static int pack_built(struct buf *out, const struct value *v, struct err *e)
 {
-    struct buf doc = BUF_EMPTY;
-    int rc = value_write_state(v, &doc, e);
+    uint8_t head[2 + VARINT64_MAX] = {v->type == VALUE_OBJECT ? VALUE_DOC_OBJECT : VALUE_DOC_ARRAY,
+                                      STORED_FORMAT_STATE};
+    size_t start = out->n;
+    int rc = value_write_state(v, out, e);
 
-    if (rc == 0) {
-        pack_u8(out, v->type == VALUE_OBJECT ? VALUE_DOC_OBJECT : VALUE_DOC_ARRAY);
-        pack_u8(out, STORED_FORMAT_STATE);
-        pack_run(out, buf_bytes(&doc));
+    if (rc != 0) {
+        out->n = start;
+        return rc;
     }
-    buf_deinit(&doc);
-    return rc;
+    size_t n = out->n - start, n_head = 2 + varint_put_z64(head + 2, (int64_t)n);
+
+    ASSERT(n <= UINT32_MAX);
+    buf_reserve(out, n_head);
+    memmove(out->p + start + n_head, out->p + start, n);
+    memcpy(out->p + start, head, n_head);
+    out->n += n_head;
+    return 0;
 }
 
 static int pack_token(struct buf *out, const struct value *v, struct err *e)

@@ -557,6 +557,7 @@ static int count_windows(struct aggregate *g, int64_t first, int64_t last, struc
         return rc;
     if (first == last)
         return count_into(g, first, hash, parts, ev, e);
+    groups_prefetch_from(&g->groups, first, hash);
     for (int64_t start = first; start <= last && rc == 0; start = window_next(g->window, start))
         rc = count_into(g, start, hash, parts, ev, e);
     return rc;
