@@ -436,9 +436,10 @@ int db_open(struct db **out, const char *path, const struct db_options *o, struc
 {
     int rc = db_open_uncaptured(out, path, o, e);
 
-    if (rc != 0 || o->mode != DB_WRITER || o->disk != NULL)
+    if (rc != 0 || o->mode != DB_WRITER)
         return rc;
-    rc = db_capture_attach(*out, path, e);
+    rc = o->disk == NULL ? db_capture_attach(*out, path, e) : 0;
+    (*out)->vfs->is_local = rc == 0 && (*out)->vfs->captured == NULL;
     if (rc != 0) {
         db_close(*out);
         *out = NULL;

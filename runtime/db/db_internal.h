@@ -72,6 +72,7 @@ struct db_vfs {
     bool fixed; // time comes from now_ms
     int64_t now_ms;
     bool holds_wal, hints_disk;
+    bool is_local;               // the database is known not to be replicated
     struct db_file *holding_wal; // the WAL whose writes are held back; NULL: none
     bool may_hold;               // the connection has the WAL's write lock, and pads no commits
     // The first piece of the WAL index, which all connections share; NULL: none yet.

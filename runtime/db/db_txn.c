@@ -239,10 +239,12 @@ static int try_checkpoint(struct db *db, int mode, int *in_wal, int *done)
 // reader is in the way; small commits go on over the old bytes, whose place on the disk is settled.
 static int checkpoint(struct db *db, int *in_wal, int *done)
 {
-    bool cuts = db->commit_pages * db->page_bytes >= WAL_CUT_BYTES;
+    // FULL takes the write lock, under which db_vfs.c writes adjacent pages together.
+    int mode = is_captured(db) ? SQLITE_CHECKPOINT_PASSIVE : SQLITE_CHECKPOINT_FULL;
 
-    return try_checkpoint(db, cuts ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE, in_wal,
-                          done);
+    if (db->commit_pages * db->page_bytes >= WAL_CUT_BYTES)
+        mode = SQLITE_CHECKPOINT_TRUNCATE;
+    return try_checkpoint(db, mode, in_wal, done);
 }
 
 int db_empty_wal(struct db *db, struct err *e)

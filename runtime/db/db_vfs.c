@@ -11,8 +11,14 @@
 // time, in two parts that lie across the machine's pages; written in large pieces the same bytes
 // cost a third. Nobody looks at them before the sync of their commit, which writes them first: the
 // commit is told to other connections after it, and our own reads of them write them too. Without
-// a sync (`throwaway`) nothing is held. Pages that a checkpoint copies are not held either: SQLite
-// may publish them to readers without a sync (wal.c, walCheckpoint).
+// a sync (`throwaway`) nothing is held.
+//
+// A transaction that spills a page twice, as is common with a pointer map, overwrites its frame.
+// The commit then reads each later frame and rewrites its checksum, which is done in held bytes.
+//
+// A checkpoint's pages are held only if it copies the whole WAL while nobody can append. Any other
+// may publish them to readers without a sync (wal.c, walCheckpoint). Neither of these two applies
+// to a replicated file.
 //
 // Bytes are held only while the connection has the WAL's write lock. What is still held when it
 // gives the lock up belongs to a transaction that was rolled back, and is dropped: the next writer
@@ -37,6 +43,7 @@
 #include "runtime/base/disk_calls.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/db/db_internal.h"
 
 // Julian day 0 to 1970, in milliseconds: SQLite's epoch.
@@ -94,6 +101,8 @@ enum { HELD_MAX = 120 * 1024, UNSENT_MAX = 2 * 1024 * 1024 };
 #endif
 
 enum { WAL_WRITE_LOCK = 0 }; // its index among the locks of the WAL index
+enum { FRAME_HEADER = 24 };
+enum { INDEX_AT_FRAMES = 4, INDEX_AT_ATTEMPTED = 32 }; // mxFrame and nBackfillAttempted, in words
 
 struct db_file {
     sqlite3_file base; // must be first
@@ -102,6 +111,9 @@ struct db_file {
     uint8_t *held; // one piece of the file that SQLite has written and we still hold back
     sqlite3_int64 held_at;
     int held_n;
+    sqlite3_int64 end;    // the end of what has been written under this write lock
+    bool is_overwritten;  // some of that was written twice, so hints would waste the disk's work
+    bool is_checkpointed; // the database file is receiving a checkpoint whose pages may be held
     const char *path; // SQLite keeps it until the file is closed; NULL: the disk gets no hints
     int unsent;       // bytes written since the last hint or sync
     bool is_temporary; // such a file may be on another disk, and a query can fill that
@@ -165,7 +177,7 @@ static void hint_disk(struct db_file *f, int written)
 {
     int fd;
 
-    if (f->path == NULL)
+    if (f->path == NULL || f->is_overwritten)
         return;
     f->unsent += written;
     if (f->unsent < UNSENT_MAX)
@@ -205,6 +217,40 @@ static int write_held(struct db_file *f)
     return rc;
 }
 
+static void drop_held(struct db_file *f)
+{
+    if (f == NULL)
+        return;
+    f->end = 0;
+    f->is_overwritten = f->is_checkpointed = false;
+    if (!fail_switch("db_keep_held")) // negative control: held bytes outlive the lock
+        f->held_n = 0;
+}
+
+static bool batches(const struct db_vfs *v)
+{
+    return v->holds_wal && v->may_hold && v->is_local && fast_path("page_batches");
+}
+
+static bool is_held(const struct db_file *f, int n, sqlite3_int64 at)
+{
+    return f->held_n > 0 && at >= f->held_at && at + n <= f->held_at + f->held_n && batches(f->vfs);
+}
+
+// Reads back what this transaction has written from `at` on, and holds it again.
+static int hold_again(struct db_file *f, sqlite3_int64 at)
+{
+    int n = (int)min_i64(f->end - at, HELD_MAX), rc = write_held(f);
+
+    if (rc == SQLITE_OK)
+        rc = f->real->pMethods->xRead(f->real, f->held, n, at);
+    if (rc != SQLITE_OK)
+        return rc;
+    f->held_at = at;
+    f->held_n = n;
+    return SQLITE_OK;
+}
+
 static int file_close(sqlite3_file *f)
 {
     if (self(f)->vfs->holding_wal == self(f))
@@ -216,6 +262,11 @@ static int file_close(sqlite3_file *f)
 static int file_read(sqlite3_file *file, void *p, int n, sqlite3_int64 at)
 {
     struct db_file *f = self(file);
+
+    if (is_held(f, n, at)) {
+        memcpy(p, f->held + (at - f->held_at), (size_t)n);
+        return SQLITE_OK;
+    }
     int rc = at + n > f->held_at ? write_held(f) : SQLITE_OK;
 
     return rc != SQLITE_OK ? rc : f->real->pMethods->xRead(f->real, p, n, at);
@@ -228,8 +279,17 @@ static int file_write(sqlite3_file *file, const void *p, int n, sqlite3_int64 at
 
     if (f->vfs->rewrite.stops != NULL && f->vfs->rewrite.stops(f->vfs->rewrite.arg))
         return SQLITE_IOERR_WRITE;
-    if (f != f->vfs->holding_wal || !f->vfs->may_hold)
+    if ((f != f->vfs->holding_wal && !f->is_checkpointed) || !f->vfs->may_hold)
         return write_now(f, p, n, at);
+    if (at + n <= f->end && batches(f->vfs)) {
+        f->is_overwritten = true;
+        if (n == FRAME_HEADER && !is_held(f, n, at) && (rc = hold_again(f, at)) != SQLITE_OK)
+            return rc;
+    }
+    if (is_held(f, n, at)) {
+        memcpy(f->held + (at - f->held_at), p, (size_t)n);
+        return SQLITE_OK;
+    }
     if (at != f->held_at + f->held_n || f->held_n + n > HELD_MAX)
         rc = write_held(f);
     if (rc != SQLITE_OK || n > HELD_MAX)
@@ -240,6 +300,7 @@ static int file_write(sqlite3_file *file, const void *p, int n, sqlite3_int64 at
         f->held_at = at;
     memcpy(f->held + f->held_n, p, (size_t)n);
     f->held_n += n;
+    f->end = max_i64(f->end, at + n);
     return SQLITE_OK;
 }
 
@@ -279,7 +340,12 @@ static int file_lock(sqlite3_file *f, int level)
 {
     if (guest(f) != NULL)
         return db_guest_lock(guest(f), level);
-    return real(f)->pMethods->xLock(real(f), level);
+    int rc = real(f)->pMethods->xLock(real(f), level);
+
+    // With a WAL, only the last connection gets this lock, for the checkpoint before it closes.
+    if (rc == SQLITE_OK && level == SQLITE_LOCK_EXCLUSIVE && self(f) == self(f)->vfs->main)
+        self(f)->vfs->may_hold = self(f)->vfs->wal_index != NULL;
+    return rc;
 }
 
 static int file_unlock(sqlite3_file *f, int level)
@@ -294,6 +360,11 @@ static int file_reserved(sqlite3_file *f, int *out)
 
 static int file_control(sqlite3_file *f, int op, void *arg)
 {
+    const volatile uint32_t *index = (const volatile void *)self(f)->vfs->wal_index;
+
+    if (op == SQLITE_FCNTL_CKPT_START && self(f) == self(f)->vfs->main && batches(self(f)->vfs))
+        self(f)->is_checkpointed = index[INDEX_AT_ATTEMPTED] == index[INDEX_AT_FRAMES] ||
+                                   fail_switch("db_holds_any_checkpoint");
     return real(f)->pMethods->xFileControl(real(f), op, arg);
 }
 
@@ -342,9 +413,8 @@ static int file_shm_lock(sqlite3_file *f, int at, int n, int flags)
         rc = real(f)->pMethods->xShmLock(real(f), at, n, flags);
     if (at != WAL_WRITE_LOCK || !(flags & SQLITE_SHM_EXCLUSIVE))
         return rc;
-    // Negative control: held bytes outlive the lock.
-    if (v->holding_wal != NULL && !fail_switch("db_keep_held"))
-        v->holding_wal->held_n = 0;
+    drop_held(v->holding_wal);
+    drop_held(self(f));
     v->may_hold = rc == SQLITE_OK && (flags & SQLITE_SHM_LOCK) &&
                         (file_traits(f) & SQLITE_IOCAP_POWERSAFE_OVERWRITE);
     return rc;
@@ -361,6 +431,8 @@ static int file_shm_unmap(sqlite3_file *f, int erase)
 {
     if (self(f) == self(f)->vfs->main)
         self(f)->vfs->wal_index = NULL;
+    self(f)->vfs->may_hold = false;
+    drop_held(self(f));
     if (guest(f) != NULL)
         guest(f)->wal = false;
     return real(f)->pMethods->xShmUnmap(real(f), erase);

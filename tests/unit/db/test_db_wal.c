@@ -152,7 +152,7 @@ static bool spilled_commit_survives(int n, bool is_partial, bool *fired)
     return survived;
 }
 
-static void rewritten_frames_and_checkpoints_survive_a_full_disk(void **state)
+static void rewritten_frames_and_checkpoints_are_batched(void **state)
 {
     bool fired = true;
     int n = 0;
@@ -161,6 +161,40 @@ static void rewritten_frames_and_checkpoints_survive_a_full_disk(void **state)
     for (; fired; n += 7)
         assert_true(spilled_commit_survives(n, false, &fired));
     assert_true(spilled_commit_survives(-1, true, &fired));
+    failpoint_arm("plain_page_batches");
+    assert_true(spilled_commit_survives(n + 30, false, &fired) && fired); // it needs more writes
+    failpoint_arm(NULL);
+    failpoint_arm("db_holds_any_checkpoint");
+    assert_false(spilled_commit_survives(-1, true, &fired));
+    failpoint_arm(NULL);
+}
+
+static void an_attached_database_does_not_make_a_checkpoint_look_complete(void **state)
+{
+    char dir[] = "/tmp/leat-wal-XXXXXX", path[64], other[64], attach[80];
+    struct db_options o = {.mode = DB_WRITER, .create = true};
+    struct db *db;
+    sqlite3 *reader;
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    (void)snprintf(path, sizeof path, "%s/a.db", dir);
+    (void)snprintf(other, sizeof other, "%s/b.db", dir);
+    (void)snprintf(attach, sizeof attach, "ATTACH '%s' AS b", other);
+    assert_int_equal(db_open(&db, other, &o, NULL), 0);
+    db_close(db);
+    assert_int_equal(db_open(&db, path, &o, NULL), 0);
+    assert_int_equal(db_exec(db, "CREATE TABLE t (a); " INSERT_ROWS(200, "o"), NULL), 0);
+    (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_ATTACHED, 1);
+    assert_int_equal(db_exec(db, attach, NULL), 0);
+    assert_int_equal(sqlite3_open(path, &reader), SQLITE_OK);
+    assert_true(run(reader, "BEGIN; SELECT count(*) FROM t"));
+    assert_int_equal(db_exec(db, "PRAGMA user_version=1", NULL), 0);
+    assert_int_equal(db_checkpoint(db, 0, NULL), 0);
+    (void)sqlite3_close(reader);
+    db_close(db);
+    assert_true(has_other_commit(path));
+    assert_int_equal(unlink(path) | unlink(other) | rmdir(dir), 0);
 }
 
 // SQLite returns the new journal mode before it commits the change. Here, only that commit fails.
@@ -196,7 +230,8 @@ int suite_db_wal(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buffered_bytes_end_with_their_transaction),
         cmocka_unit_test(stale_buffered_bytes_are_detected),
-        cmocka_unit_test(rewritten_frames_and_checkpoints_survive_a_full_disk),
+        cmocka_unit_test(rewritten_frames_and_checkpoints_are_batched),
+        cmocka_unit_test(an_attached_database_does_not_make_a_checkpoint_look_complete),
         cmocka_unit_test(a_new_database_that_cannot_enter_wal_mode_is_not_opened),
     };
 
