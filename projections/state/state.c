@@ -231,6 +231,7 @@ static void state_free(struct state *st)
     db_stmt_free(st->scan_all);
     db_stmt_free(st->first);
     state_ttl_close(st);
+    arena_deinit(&st->stop_arena);
     heap_free(st);
 }
 
@@ -773,6 +774,7 @@ const struct states_ops jobfile_states_ops = {
     .first = state_first,
     .scan = state_scan,
     .scan_key = state_scan_key,
+    .scan_on = state_scan_on,
     .sweep_due = state_sweep_due,
     .sweep = state_sweep,
     .scan_due = state_scan_due,

@@ -27,6 +27,8 @@ struct state {
     // Made when first needed; insert_many has a statement for each size of batch.
     struct db_stmt *insert_many[2], *clear, *scan_all;
     struct db_stmt *purge_to, *purge; // made when first needed
+    struct arena stop_arena;
+    struct value *stopped_at; // the key columns, as stored, of the row at which scan_on has stopped
     struct state_ttl {                // state_ttl.c
         int64_t ms;                   // the ttl; 0: rows do not expire
         const char *touched, *due;    // the names of the two columns
@@ -51,6 +53,9 @@ int state_prepare_insert(struct state *st, int rows, struct db_stmt **out,
 int state_prepare_scan(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_scan_key(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_scan_all(struct state *st, struct err *e) LEAT_CHECKED;
+// Prepares the statement of scan_on. With `resumes`, its parameters are the key columns.
+int state_prepare_scan_on(struct state *st, bool resumes, struct db_stmt **out,
+                          struct err *e) LEAT_CHECKED;
 int state_prepare_scan_due(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_first(struct state *st, struct err *e) LEAT_CHECKED;
 int state_prepare_purge(struct state *st, struct err *e) LEAT_CHECKED;
@@ -77,6 +82,10 @@ int state_bind_key(const struct state *st, struct db_stmt *s, int param, const s
 int state_read_part(struct state *st, struct db_stmt *s, int part, struct arena *a,
                     struct value *out, struct err *e) LEAT_CHECKED;
 
+// The scan_on of struct states_ops (state_scan_on.c).
+int state_scan_on(struct state *st, bool first,
+                  int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
+                  struct err *e);
 // The get_many of struct states_ops (readahead.c).
 int state_get_many(struct state *st, const struct state_key *keys, int n,
                    int (*each)(void *arg, int i, struct bytes blob), void *arg, struct err *e);

@@ -11,7 +11,7 @@ import time
 from contextlib import closing
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = os.path.join(ROOT, "build/release/tests/bench")
+PROGRAMS = os.environ.get("LEAT_BENCH_PROGRAMS", os.path.join(ROOT, "build/release/tests/bench"))
 LEAT = os.environ.get("LEAT", os.path.join(ROOT, "build/leat"))
 
 
@@ -119,6 +119,13 @@ def seconds_to_last_commit(data, started):
     return ms / 1e3 - started
 
 
+def open_groups(file):
+    """Returns the most groups that a window has in the database of a job in tests/bench/jobs."""
+    with closing(sqlite3.connect(file)) as db:
+        return db.execute("select count(*) from readings group by window_start "
+                          "order by 1 desc").fetchone()[0]
+
+
 def client(table, verb, server, count, size, topic):
     """The command of the client program, noted in the table."""
     command = [program("client"), verb, server.kafka, topic, str(count), str(size)]
@@ -127,6 +134,9 @@ def client(table, verb, server, count, size, topic):
 
 
 def build_programs():
+    """Builds the bench_ programs, unless $LEAT_BENCH_PROGRAMS names a directory with them."""
+    if "LEAT_BENCH_PROGRAMS" in os.environ:
+        return
     subprocess.run(["cmake", "--build", os.path.join(ROOT, "build/release"), "--target",
                     "bench_programs"], check=True, stdout=subprocess.DEVNULL)
 
