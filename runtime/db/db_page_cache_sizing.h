@@ -18,5 +18,8 @@ int64_t db_cache_used(struct db *db);
 int64_t db_cache_checkpoint_bytes(const struct db *db, int64_t usual);
 // Frees the pages that are not in use. The cache has to grow again.
 void db_cache_release(struct db *db);
+// Keeps a reader's limit a little above its use, between DB_READER_CACHE_BYTES and `most`. So the
+// cache grows by what many queries read, and a single scan adds little.
+void db_cache_fit_reader(struct db *db, int64_t most);
 
 #endif

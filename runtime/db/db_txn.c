@@ -240,11 +240,12 @@ static int try_checkpoint(struct db *db, int mode, int *in_wal, int *done)
 // With much memory the machine does still have it, and new pages would cost more.
 static int checkpoint(struct db *db, int *in_wal, int *done)
 {
+    // FULL takes the write lock, under which db_vfs.c writes adjacent pages together.
+    int mode = is_captured(db) ? SQLITE_CHECKPOINT_PASSIVE : SQLITE_CHECKPOINT_FULL;
     bool cuts = db->commit_pages * db->page_bytes >= WAL_CUT_BYTES &&
                 (is_captured(db) || db_wal_bytes(db) > db->growth.kept_wal);
 
-    return try_checkpoint(db, cuts ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE, in_wal,
-                          done);
+    return try_checkpoint(db, cuts ? SQLITE_CHECKPOINT_TRUNCATE : mode, in_wal, done);
 }
 
 int db_empty_wal(struct db *db, struct err *e)
