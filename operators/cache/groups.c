@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/cache/groups.h"
 
+#include <stdlib.h>
+
 #include "operators/cache/prefetch.h"
 #include "runtime/base/array.h"
-#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 
 #define LINE_BYTES 64
 #define KEY_INLINE_MIN 16
 #define CHUNK_BYTES (64 * 1024)
 #define SLOTS_MIN 8
+#define OWNED_BYTES_SORTED 1024 // groups that own this much on average are freed in address order
 #if LEAT_TESTING
 #define SLOTS_DENSE_MIN 32
 #else
@@ -127,12 +129,6 @@ static bool owns_no_memory(const struct groups *gs)
     return gs->key_bytes == 0 && (gs->drop == NULL || (gs->owned != NULL && *gs->owned == 0));
 }
 
-static void push_free(struct groups *gs, struct group *g)
-{
-    memcpy(&g->key, &gs->free, sizeof(gs->free));
-    gs->free = g;
-}
-
 static void group_free(struct groups *gs, struct group *g)
 {
     if (gs->drop != NULL)
@@ -143,7 +139,8 @@ static void group_free(struct groups *gs, struct group *g)
     }
     gs->key_bytes -= g->exact_n;
     heap_free(g->exact);
-    push_free(gs, g);
+    memcpy(&g->key, &gs->free, sizeof(gs->free));
+    gs->free = g;
     gs->n_groups--;
 }
 
@@ -209,38 +206,20 @@ struct group_window *groups_window_take_first(struct groups *gs)
     return w;
 }
 
-// Frees a window that has most of the groups by mark and sweep, and otherwise returns false. The
-// free list is then in address order, so neither this nor the next window misses the CPU's cache.
-static bool sweep_window(struct groups *gs, const struct group_window *w)
+static int compare_addresses(const void *left, const void *right)
 {
-    size_t size = group_size(gs), per_chunk = groups_per_chunk(gs), n_open = 0;
+    uintptr_t a = (uintptr_t)((const struct group_slot *)left)->group;
+    uintptr_t b = (uintptr_t)((const struct group_slot *)right)->group;
 
-    if (w->n <= gs->n_chunks * per_chunk / 2 || !owns_no_memory(gs) || !fast_path("group_sweep"))
-        return false;
-    for (size_t i = 0; i < gs->n_windows; i++)
-        n_open += gs->windows[i]->n;
-    if (n_open + w->n != gs->n_groups) // another window is closing
-        return false;
-    for (size_t i = 0; i < gs->n_windows; i++)
-        for (size_t k = 0; k < gs->windows[i]->cap; k++)
-            if (gs->windows[i]->slots[k].group != NULL)
-                gs->windows[i]->slots[k].group->flags |= GROUP_MARKED;
-    gs->free = NULL;
-    for (size_t c = gs->n_chunks, n = gs->chunk_used; c-- > 0; n = per_chunk)
-        while (n-- > 0) {
-            struct group *g = (void *)(line_aligned(gs->chunks[c]) + size * n);
-
-            if (!(g->flags & GROUP_MARKED))
-                push_free(gs, g);
-            g->flags &= ~(uint32_t)GROUP_MARKED;
-        }
-    gs->n_groups = n_open;
-    return true;
+    return (a > b) - (a < b);
 }
 
 void groups_window_free(struct groups *gs, struct group_window *w)
 {
-    for (size_t i = sweep_window(gs, w) ? w->cap : 0; i < w->cap; i++) {
+    // Groups that were created together own adjacent blocks, which free() merges while cached.
+    if (w->n > 0 && gs->owned != NULL && *gs->owned / gs->n_groups >= OWNED_BYTES_SORTED)
+        qsort(w->slots, w->cap, sizeof *w->slots, compare_addresses);
+    for (size_t i = 0; i < w->cap; i++) {
         if (i + PREFETCH_AHEAD < w->cap && w->slots[i + PREFETCH_AHEAD].group != NULL)
             prefetch_bytes(w->slots[i + PREFETCH_AHEAD].group, group_size(gs));
         if (w->slots[i].group != NULL)
@@ -255,6 +234,23 @@ void groups_window_free(struct groups *gs, struct group_window *w)
 
 // --- the table of a window ---
 
+// A number takes 18 bytes, which is too long for bytes_eq_short alone.
+static bool keys_are_equal(struct bytes a, struct bytes b)
+{
+    if (a.n != b.n || a.n <= 16 || a.n > 32)
+        return bytes_eq_short(a, b);
+    return memcmp(a.p, b.p, 16) == 0 && memcmp(a.p + a.n - 16, b.p + a.n - 16, 16) == 0;
+}
+
+void groups_prefetch_from(const struct groups *gs, int64_t start, uint64_t hash)
+{
+    size_t first = window_index(gs, start);
+
+    for (size_t i = first; i < gs->n_windows && i < first + PREFETCH_AHEAD; i++)
+        if (gs->windows[i]->cap > 0)
+            prefetch_line(gs->windows[i]->slots[hash & (gs->windows[i]->cap - 1)].group);
+}
+
 struct group *group_find(const struct group_window *w, struct bytes key, uint64_t hash)
 {
     if (w->cap == 0)
@@ -264,7 +260,7 @@ struct group *group_find(const struct group_window *w, struct bytes key, uint64_
 
         if (s->group == NULL)
             return NULL;
-        if (s->hash == hash && bytes_eq_short(group_key(s->group), key))
+        if (s->hash == hash && keys_are_equal(group_key(s->group), key))
             return s->group;
     }
 }

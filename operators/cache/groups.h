@@ -25,7 +25,6 @@ enum group_flag {
     GROUP_STORED = 4,     // the group has a row in the database
     GROUP_AWAITED = 8,    // the group's stored row, if any, is not loaded yet (awaited.h)
     GROUP_RECOMPUTE = 16, // recompute the group from its source rows (aggregate_changelog.c)
-    GROUP_MARKED = 32,    // the group is in use; set only while a window is being freed
 };
 
 // With one small accumulator and a short key, a group fills one cache line.
@@ -111,6 +110,8 @@ static inline void groups_prefetch(const struct groups *gs, uint64_t hash)
         prefetch_line(&gs->hot->slots[hash & (gs->hot->cap - 1)]);
 }
 
+// Prefetches the likely groups of a key in the window at `start` and in the next few.
+void groups_prefetch_from(const struct groups *gs, int64_t start, uint64_t hash);
 // Prefetches the group that a loop over sorted groups, now at `at`, will soon reach.
 void groups_prefetch_ahead(const struct groups *gs, const struct keysort_item *at,
                            const struct keysort_item *end);

@@ -35,6 +35,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/state_blocks.h"
 
 #define BLOB_VERSION VERSION_OF(AGGREGATE_STATE)
 #if LEAT_TESTING
@@ -344,7 +345,7 @@ static int flush_window(struct aggregate *g, struct group_window *w, struct err 
 static bool has_missed(const struct aggregate *g)
 {
     return g->awaited.n > g->n_counted / 4 * 3 && g->awaited.n > g->groups.n_groups / 4 &&
-           groups_bytes(&g->groups) > JOB_CACHE_BYTES / 4;
+           groups_bytes(&g->groups) > operator_resident_limit(&g->op, JOB_CACHE_BYTES / 4);
 }
 
 static int aggregate_flush(struct operator *o, struct err *e)
@@ -557,6 +558,7 @@ static int count_windows(struct aggregate *g, int64_t first, int64_t last, struc
         return rc;
     if (first == last)
         return count_into(g, first, hash, parts, ev, e);
+    groups_prefetch_from(&g->groups, first, hash);
     for (int64_t start = first; start <= last && rc == 0; start = window_next(g->window, start))
         rc = count_into(g, start, hash, parts, ev, e);
     return rc;

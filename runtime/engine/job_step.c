@@ -31,6 +31,7 @@
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/deploy/corrections.h"
+#include "runtime/engine/job_memory.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"
@@ -180,8 +181,8 @@ static int wishes(struct job *j, struct step_wish *w, struct err *e)
 
     *w = (struct step_wish){.record = j->in.merge.n > 0,
                             .retry = retry <= j->parking.now || j->just_promoted || must_act(j),
-                            .closing =
-                                run_time_is_due(j->time, job_clock(j)) || job_deadlines_are_due(j),
+                            .closing = run_time_is_due(j->time, job_clock(j)) ||
+                                       job_deadlines_are_due(j) || job_memory_wants_step(j),
                             .released = released,
                             .unplaced = inputs_unplaced(&j->in),
                             .since_commit_ms =
@@ -267,15 +268,8 @@ static bool full(struct job *j)
                           .every_ms = step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms),
                           .parked = job_parked_limit(j)};
 
-    if (j->run.ends_early)
-        return true;
-    if (j->step_records >= j->timing.next_at) {
+    if (j->step_records >= j->timing.next_at)
         s.elapsed_ms = look_at_clock(j);
-        j->run.is_half_full = !j->mode.dictates_steps && !j->whole.enabled &&
-                              j->plan->commit.records <= 0 &&
-                              (s.records >= c.records / 2 || s.elapsed_ms > c.every_ms / 2 ||
-                               fail_switch("steps_half_full"));
-    }
     if (j->step_records % MEMORY_EVERY_RECORDS == 0 && j->step_records > 0)
         s.memory = run_is_full(&j->run) || job_commit_is_due(j);
     return j->run.overrun.met || delivery_buffer_is_full(j->run.deliveries) || step_full(&s, &c);
@@ -693,6 +687,8 @@ int job_step(struct job *j, int64_t *wait, struct err *e)
 
     if (rc == 0)
         rc = job_gate_check_barrier(j, e);
+    if (rc == 0 && (rc = job_memory_fit(j, e)) == 1)
+        return *wait = 0, 0;
     if (rc != 0)
         return rc;
     rc = inputs_refresh(&j->in, e);

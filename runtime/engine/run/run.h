@@ -110,14 +110,14 @@ struct run_memory {
     size_t step;  // a step that reaches this much ends early
     size_t lent;  // what the present step may hold beyond `step`
     size_t outputs; // a step with this many bytes to publish ends early too; 0: no limit
+    bool is_shared; // the limits follow from a share of the server's budget alone
+    bool spills;    // resident state exceeds `cache`, and another flush would spill some of it
 };
 
 struct run {
     const struct plan *plan;
     struct store *store;
     struct run_memory memory;
-    bool is_half_full;        // the step has reached half of its time or of its records
-    bool ends_early;          // an operator has ended the step (operator_end_step)
     struct run_time *time;    // the run's event time, which the job owns (run_event_time.h)
     struct schemas *schemas;  // the job owns them too; NULL for a plan without ids
     struct operator **ops;    // the operators, by node

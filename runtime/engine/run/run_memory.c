@@ -8,12 +8,13 @@
 // down to `cache` bytes, each by the same share of what it holds. The room between the two is what
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
-#include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
 #include "runtime/engine/view_store.h"
+
+enum { LOAD_BYTES_MIN = 1 << 20, SLICE_BYTES_MAX = 16 << 20 };
 
 size_t run_held(const struct run *r)
 {
@@ -63,18 +64,37 @@ size_t operator_memory_limit(const struct operator *o, size_t bytes)
     return cache < usual ? (size_t)((uint64_t)bytes * cache / usual) : bytes;
 }
 
+size_t operator_resident_limit(const struct operator *o, size_t bytes)
+{
+    const struct run_memory *m = &o->run->memory;
+    double part = (double)bytes / (double)JOB_CACHE_BYTES;
+
+    if (!m->is_shared)
+        return operator_memory_limit(o, bytes);
+    return part < 1 ? (size_t)(part * (double)m->cache) : m->cache;
+}
+
+// A little more than the allowance is loaded, since a restart must not spill what has just fitted.
+size_t operator_load_limit(const struct operator *o)
+{
+    return operator_memory_allowance(o) / 4 * 5 + LOAD_BYTES_MIN;
+}
+
+size_t operator_spill_limit(const struct operator *o)
+{
+    size_t half = operator_load_limit(o) / 2;
+
+    return half < SLICE_BYTES_MAX ? half : SLICE_BYTES_MAX;
+}
+
+void operator_spills_more(struct operator *o)
+{
+    o->run->memory.spills = true;
+}
+
 bool operator_flush_may_be_undone(const struct operator *o)
 {
     return o->run->sp;
-}
-
-bool operator_end_step(struct operator *o, size_t bytes)
-{
-    struct run *r = o->run;
-    bool ends = r->is_half_full && bytes > run_held(r) / 2 && fast_path("commit_at_close");
-
-    r->ends_early = r->ends_early || ends;
-    return ends;
 }
 
 // Shrinks each operator to this share of what it holds. Returns the total of those that stay above.
