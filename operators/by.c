@@ -60,17 +60,10 @@ static int by_process(struct operator *o, struct event *ev, int input, struct er
     return operator_emit(o, OUT_MAIN, &out, e);
 }
 
-static bool by_leads(struct operator *o, struct early_exprs *l)
-{
-    for (int i = 0; i < o->node->by.n; i++)
-        leads_add_token(l, &o->node->by.parts[i].expr);
-    return true;
-}
-
 static const struct operator_type operator_by = {
     .size = sizeof(struct operator),
     .process = by_process,
-    .leads = by_leads,
+    .is_parallel = true,
 };
 
 // --- the word ---

@@ -23,16 +23,10 @@ static int map_process(struct operator *o, struct event *ev, int input, struct e
     return rc < 0 ? rc : operator_emit_call(o, ev, &call, e);
 }
 
-static bool map_leads(struct operator *o, struct early_exprs *l)
-{
-    leads_add_map(l, settings_of(o->node)->fn, o->node->out_fields);
-    return true;
-}
-
 static const struct operator_type operator_map = {
     .size = sizeof(struct operator),
     .process = map_process,
-    .leads = map_leads,
+    .is_parallel = true,
 };
 
 // --- the word ---

@@ -91,13 +91,6 @@ static int select_process(struct operator *o, struct event *ev, int input, struc
                        object_builder_new((size_t)settings_of(o->node)->n, run_arena(o->run)), e);
 }
 
-static bool select_leads(struct operator *o, struct early_exprs *l)
-{
-    for (int i = 0; i < settings_of(o->node)->n; i++)
-        leads_add_token(l, &settings_of(o->node)->fields[i].expr);
-    return false;
-}
-
 static int set_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     const struct value *root = &ev->view.root;
@@ -117,14 +110,14 @@ static const struct operator_type operator_select = {
     .size = sizeof(struct select),
     .open = select_open,
     .process = select_process,
-    .leads = select_leads,
+    .is_parallel = true,
 };
 
 static const struct operator_type operator_set = {
     .size = sizeof(struct select),
     .open = select_open,
     .process = set_process,
-    .leads = select_leads,
+    .is_parallel = true,
 };
 
 // --- the words ---

@@ -31,6 +31,7 @@ static int split_process(struct operator *o, struct event *ev, int input, struct
 static const struct operator_type operator_split = {
     .size = sizeof(struct operator),
     .process = split_process,
+    .is_parallel = true,
 };
 
 // --- the word ---

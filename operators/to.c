@@ -366,6 +366,15 @@ static int to_process(struct operator *o, struct event *ev, int input, struct er
     return output(o, ev, &r, e);
 }
 
+// The job has the remembered keys, the routed topics and the ids of schemas.
+static bool to_needs_job(const struct operator *o)
+{
+    const struct plan_node *n = o->node;
+
+    return n->retracts || n->to.has_route || n->to.schema.subject != NULL ||
+           n->to.key_schema.subject != NULL;
+}
+
 static int to_list(struct operator *o, int64_t time, struct err *e)
 {
     if (!plan_node_stores_records(o->node))
@@ -385,6 +394,8 @@ static const struct operator_type operator_to = {
     .size = sizeof(struct to),
     .open = to_open,
     .process = to_process,
+    .is_parallel = true,
+    .needs_job = to_needs_job,
     .row = to_row,
     .list = to_list,
     .close = to_close,

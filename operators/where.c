@@ -29,16 +29,10 @@ static int where_process(struct operator *o, struct event *ev, int input, struct
     return value_truthy(&v) ? operator_emit(o, OUT_MAIN, ev, e) : 0;
 }
 
-static bool where_leads(struct operator *o, struct early_exprs *l)
-{
-    leads_add(l, &settings_of(o->node)->condition, true);
-    return true;
-}
-
 static const struct operator_type operator_where = {
     .size = sizeof(struct operator),
     .process = where_process,
-    .leads = where_leads,
+    .is_parallel = true,
 };
 
 // --- the word ---

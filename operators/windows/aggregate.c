@@ -642,13 +642,11 @@ static int64_t aggregate_horizon(const struct operator *o, int input)
 }
 
 // A late record goes on without its arguments having been evaluated.
-static bool aggregate_leads(struct operator *o, struct early_exprs *l)
+static int aggregate_arguments(const struct operator *o, struct operator_argument *out, int max)
 {
     const struct aggregate *g = (const struct aggregate *)o;
 
-    if (!g->of_rows && o->node->n_outs[OUT_LATE] == 0)
-        functions_early_exprs(&g->r.f, l);
-    return false;
+    return g->of_rows || o->node->n_outs[OUT_LATE] > 0 ? 0 : functions_arguments(&g->r.f, out, max);
 }
 
 // --- the watermark ---
@@ -735,7 +733,7 @@ const struct operator_type operator_aggregate = {
     .size = sizeof(struct aggregate),
     .open = aggregate_open,
     .process = aggregate_process,
-    .leads = aggregate_leads,
+    .arguments = aggregate_arguments,
     .row = aggregate_row,
     .watermark = aggregate_watermark,
     .horizon = aggregate_horizon,

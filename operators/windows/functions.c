@@ -197,16 +197,18 @@ int functions_eval(struct functions *f, struct event *ev, struct err *e)
     return 0;
 }
 
-void functions_early_exprs(const struct functions *f, struct early_exprs *l)
+int functions_arguments(const struct functions *f, struct operator_argument *out, int max)
 {
-    for (int i = 0; i < f->n; i++) {
-        if (f->evaluates[i] && (f->uses[f->arg_at[i]] & ARG_CARRIED))
-            leads_add_token(l, &f->specs[i].arg);
-        else if (f->evaluates[i])
-            leads_add(l, &f->specs[i].arg, false);
+    int n = 0;
+
+    for (int i = 0; i < f->n && n < max; i++) {
+        if (f->evaluates[i])
+            out[n++] = (struct operator_argument){&f->specs[i].arg,
+                                                  (f->uses[f->arg_at[i]] & ARG_CARRIED) != 0};
         if (has_second_value(&f->specs[i])) // that one is evaluated for some records only
-            return;
+            break;
     }
+    return n;
 }
 
 // Follows each call of function i that may rank records.

@@ -42,8 +42,8 @@ static inline const struct value *functions_arg(const struct functions *f, int i
     return arg->type != VALUE_LAZY ? arg : functions_decode(f, i, arg, room);
 }
 
-// Lists the expressions that functions_eval evaluates for every record, for operator_type.leads.
-void functions_early_exprs(const struct functions *f, struct early_exprs *l);
+// Lists the expressions that functions_eval evaluates for every record (operator_type.arguments).
+int functions_arguments(const struct functions *f, struct operator_argument *out, int max);
 // Adds a record's arguments to `acc`. The caller must have saved the bytes of `acc` for rollback.
 int functions_add(struct functions *f, void *acc, const struct value *args, int64_t time,
                   struct err *e) LEAT_CHECKED;

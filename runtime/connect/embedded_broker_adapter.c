@@ -249,7 +249,7 @@ static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
                                                        .cleaned = reader_cleaned,
                                                        .hold = reader_hold,
                                                        .in_process = true,
-                                                       .fetches_ahead = true,
+                                                       .fetch_ahead = reader_fetch,
                                                        .close = reader_close};
 
 static int source_topic(struct source *s, const char *topic, struct source_topic *out,

@@ -83,6 +83,8 @@ static void set_up_inputs(struct job *j)
     }
     j->in.scout =
         decode_ahead_new(c->scouting, j->in.sources, j->in.n_sources, &j->run, j->suspect.flight);
+    if (c->scouting == SCOUT_ALWAYS) // a record that the profiler times runs on the job's thread
+        j->run.meters.records.untimed = INT64_MAX;
 }
 
 int job_open(struct job **out, const struct job_config *c, struct err *e)
@@ -159,7 +161,7 @@ void job_close(struct job *j)
     job_entities_free(j->entities);
     struct schemas *schemas = j->run.schemas;
     run_close(&j->run);
-    inputs_deinit(&j->in); // its scout uses the schemas
+    inputs_deinit(&j->in); // its workers use the schemas
     schemas_free(schemas);
     lost_database_close(j);
     active_diagnostics_remove(j);

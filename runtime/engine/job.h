@@ -23,6 +23,7 @@
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
 #include "runtime/engine/store.h"
+#include "runtime/engine/worker_pool.h"
 #include "runtime/plan/entities/command_record.h"
 
 struct catalog;
@@ -33,13 +34,6 @@ struct position_store;
 struct job;
 struct input_drained;
 struct sink_opener;
-
-// Whether a second thread decodes the input of a job that is behind (decode_ahead.h).
-enum job_scouting {
-    SCOUT_NEVER,
-    SCOUT_IF_FREE, // as far as a core is free
-    SCOUT_ALWAYS,  // for tests: all input goes to that thread, and the job waits for it
-};
 
 // Returns `usual`, unless this is a test build and the environment has LEAT_SCOUT=always or never.
 enum job_scouting job_scouting_or(enum job_scouting usual);
@@ -123,7 +117,7 @@ struct job_status {
     char topic[256];        // the topic that `reason` is about, or ""
     int64_t records_in, records_out, commits, parked, late, skipped, passed_over;
     int64_t late_checked;    // the part of `late` that makes a health problem
-    int64_t records_scouted; // how often the scout has decoded a record for the job
+    int64_t records_scouted; // how often the pool has decoded a record for the job
     bool absent;             // it waits for a topic or a file that is not there; `why` names it
     bool no_space;           // the job waits because the disk is full
     bool awaits_resume;      // the job has stopped at an input, until `leat inputs resume`

@@ -295,7 +295,7 @@ int job_write_outputs(struct job *j, struct err *e)
     }
     if (rc == 0)
         rc = routed_topics_write(&j->run.out, j->store, e);
-    return rc != 0 ? rc : outputs_write(&j->run.out, j->store, e);
+    return rc != 0 ? rc : outputs_write(&j->run.out, j->store, inputs_scouting(&j->in), e);
 }
 
 // Never returns 0, even with a test's clock, since that marks a commit that is no step.

@@ -46,6 +46,7 @@ static struct memory_use measure(struct job *j)
 
         fixed += p->data.n + p->batch_arena.used + p->arena.used;
     }
+    fixed += decode_ahead_bytes(j->in.scout);
     return (struct memory_use){m->pages + (int64_t)run_held(&j->run), (int64_t)fixed};
 }
 

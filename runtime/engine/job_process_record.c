@@ -104,11 +104,11 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
 
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
-        j->run.known = inputs_leads(&j->in, p);
+        j->run.ahead = p->scouted.note != NULL ? &p->scouted.note->result : NULL;
         j->run.expected = run_time_expect(j->time, node, p->slot, p->event.time);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.expected = WATERMARK_NONE;
-        j->run.known.n = 0;
+        j->run.ahead = NULL;
         flight_phase(flight, FLIGHT_STEP);
         if (is_altered && rc == 0)
             schemas_count_altered(j->run.schemas, node);

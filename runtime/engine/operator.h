@@ -20,7 +20,6 @@
 
 struct run; // the engine's side of a running plan (engine/run/run.h)
 struct operator;
-struct early_exprs;
 
 struct deadline_shift;
 struct delivery_new;
@@ -44,8 +43,18 @@ enum horizon_mark {
     HORIZON_MARKS
 };
 
+// An expression that an operator evaluates for each record.
+struct operator_argument {
+    const struct plan_expr *expr;
+    bool is_token; // it is evaluated with operator_eval_token
+};
+
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
+    // Instances may run on other threads (run/stateless_start.h). `process` then uses of its run
+    // only the plan, the arena, expressions and functions, and ends with at most one operator_emit
+    // or run_output.
+    bool is_parallel;
 
     // Once, before any record; tables and states are there. Failure is a load error ("table o has
     // no column idd").
@@ -53,11 +62,11 @@ struct operator_type {
     // One event from input `input`. The event is the caller's: copy the struct to change it. An
     // error is the record's (a class) or the machine's; in both cases the engine undoes the record.
     int (*process)(struct operator *o, struct event *ev, int input, struct err *e);
-    // Names with leads_add the expressions that process evaluates first, in their order, so that
-    // another thread can do it earlier (early_exprs.h). Returns true if process reads nothing else
-    // of the value, and emits the event at most once, with that value or that of leads_add_map.
-    // Optional.
-    bool (*leads)(struct operator *o, struct early_exprs *l);
+    // Tests whether this node is an exception to `is_parallel`. Optional.
+    bool (*needs_job)(const struct operator *o);
+    // Lists up to `max` expressions that process evaluates first, in their order, so that another
+    // thread can do it earlier. Returns their number. Optional.
+    int (*arguments)(const struct operator *o, struct operator_argument *out, int max);
     // A record of a changelog source has gone all its ways: what has reached this operator in the
     // meantime is what that row stands for here now. Rows may be written. Only of nodes that follow
     // rows (plan_node.follows).
@@ -193,15 +202,9 @@ static inline int64_t operator_purges_by(const struct operator *o)
 // Evaluates an expression, constant or function over the event.
 int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
                   struct value *out, struct err *e) LEAT_CHECKED;
-// Only inside leads(). With `filters`, a record goes no further if the value is false or nil.
-void leads_add(struct early_exprs *l, const struct plan_expr *x, bool filters);
-// Like leads_add, for a function whose result is emitted in place of the record's value.
-void leads_add_map(struct early_exprs *l, struct fn *f, const struct fieldplan *result_fields);
 // Like operator_eval, for a value that the operator only moves: a field comes as its token.
 int operator_eval_token(struct operator *o, const struct plan_expr *x, struct event *ev,
                         struct value *out, struct err *e) LEAT_CHECKED;
-// Like leads_add, for an expression that is evaluated with operator_eval_token.
-void leads_add_token(struct early_exprs *l, const struct plan_expr *x);
 // Calls a function for its result and emits. Of *out, `keyed` and `upgrade_from` go in.
 int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_call *out,
                   struct err *e) LEAT_CHECKED;

@@ -97,6 +97,10 @@ struct source_partition_ops {
     // aborted ones. *next is where to go on. LEAT_ERANGE: the offset is gone or beyond the end.
     int (*fetch)(struct source_partition *p, int64_t offset, size_t bytes_max, struct buf *out,
                  int64_t *next, struct err *e);
+    // Like `fetch`, for later records than those that the job is reading. The job may never use the
+    // result, so finding nothing is no sign of trouble. NULL if reading ahead is not possible.
+    int (*fetch_ahead)(struct source_partition *p, int64_t offset, size_t bytes_max,
+                       struct buf *out, int64_t *next, struct err *e);
     // The first offset from `offset` on that is not damaged, missing or purged. NULL unless the
     // partition is a local log.
     int64_t (*past_damage)(struct source_partition *p, int64_t offset);
@@ -146,8 +150,6 @@ struct source_partition_ops {
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).
     bool in_process;
-    // `fetch` changes nothing, so the job may ask for later records than those that it is reading.
-    bool fetches_ahead;
     const struct source_remote_ops *remote; // NULL for a partition on this machine
 };
 

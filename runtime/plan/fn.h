@@ -54,7 +54,6 @@ struct fn_call {
     struct fn_entity *entity; // set for `decide` and `evolve` (fn_entity.h); otherwise NULL
     int64_t upgrade_from;   // `from` in a call of upgrade(old, from); 0 in every other call
     bool decoded;           // the caller computes with the result, so it must hold no tokens
-    const struct value *precomputed; // the result of a pure copy for this record, or NULL
     // What comes out.
     struct value result; // MISSING when nil was returned
     struct fn_emit *emits;

@@ -273,7 +273,7 @@ static void reader_close(struct source_partition *reader)
 static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
                                                        .fetch = reader_fetch,
                                                        .coming = reader_coming,
-                                                       .fetches_ahead = true,
+                                                       .fetch_ahead = reader_fetch,
                                                        .close = reader_close};
 
 static struct source_partition *source_open(struct source *s, const char *topic, struct uuid id,

@@ -147,6 +147,13 @@ static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
     return rc;
 }
 
+static void pass_call_failpoint(const struct fn_call *c)
+{
+    (void)c;
+    failpoint_value("lua_call",
+                    bytes_is_null(c->event->view.raw) ? c->event->key_raw : c->event->view.raw);
+}
+
 static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
 {
     struct lua_fn *f = container_of(base, struct lua_fn, base);
@@ -156,12 +163,7 @@ static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
     if (rc != 0)
         return rc;
     ASSERT(f->script->host.call == NULL); // functions do not call functions
-    failpoint_value("lua_call",
-                    bytes_is_null(c->event->view.raw) ? c->event->key_raw : c->event->view.raw);
-    if (c->precomputed != NULL) {
-        c->result = *c->precomputed;
-        return 0;
-    }
+    pass_call_failpoint(c);
     writes.read_error = 0;
     if (f->direct == NULL || c->entity != NULL || !call_directly(f, c, &writes))
         return writes.read_error != 0 ? err_set(e, writes.read_error, "%s", writes.error.text)
@@ -285,6 +287,7 @@ static int pure_fn_call(struct fn *base, struct fn_call *c, struct err *e)
     struct table_writes none;
 
     (void)e;
+    pass_call_failpoint(c);
     return call_directly(f, c, &none) ? 0 : LEAT_EAGAIN;
 }
 

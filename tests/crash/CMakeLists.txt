@@ -15,7 +15,8 @@ function(crash_test_long name)
 endfunction()
 
 leat_campaign(crash_exactly_once exactly_once.py SHORT 10000 LONG 30000 --rounds 2)
-crash_test(exactly_once@decode_ahead exactly_once.py 3000 --seed 8 ENV LEAT_SCOUT=always)
+crash_test(exactly_once@decode_ahead exactly_once.py 3000 --seed 8
+           ENV LEAT_SCOUT=always LEAT_WORKERS=4)
 crash_test_long(exactly_once@no_decode_ahead exactly_once.py 3000 --seed 9 ENV LEAT_SCOUT=never)
 crash_test(exactly_once_control exactly_once.py 3000 --seed 7 --control)
 

@@ -254,23 +254,6 @@ void operator_overdue(struct operator *o)
     (void)o;
 }
 
-void leads_add(struct early_exprs *l, const struct plan_expr *x, bool filters)
-{
-    (void)l, (void)x, (void)filters;
-    UNREACHABLE("a fake run has no scout");
-}
-
-void leads_add_token(struct early_exprs *l, const struct plan_expr *x)
-{
-    leads_add(l, x, false);
-}
-
-void leads_add_map(struct early_exprs *l, struct fn *f, const struct fieldplan *result_fields)
-{
-    (void)f, (void)result_fields;
-    leads_add(l, NULL, false);
-}
-
 static int eval(struct operator *o, const struct plan_expr *x, struct event *ev, bool tokens,
                 struct value *out, struct err *e)
 {

@@ -168,6 +168,26 @@ static int part_fetch(struct source_partition *handle, int64_t offset, size_t by
     return rc;
 }
 
+// Buffered records stay as they are until the job commits them or releases the partition, whatever
+// happens to the log. Records that have not arrived do not count as overdue: the buffer may be full
+// until the job's next commit.
+static int part_fetch_ahead(struct source_partition *handle, int64_t offset, size_t bytes_max,
+                            struct buf *out, int64_t *next, struct err *e)
+{
+    struct kafka_source_part *p = lock_part(handle);
+    struct external_partition *f = &p->state;
+
+    (void)e;
+    ASSERT(f->reading && offset >= p->committed && offset <= f->buffer.position);
+    *next = fetch_buffer_read(&f->buffer, offset, bytes_max, out);
+    if (out->n > 0)
+        f->starved_ms = 0;
+    if (out->n > 0 && f->high > f->buffer.position)
+        wakeup_signal(&p->in->fetcher.wakeup);
+    unlock_part(p);
+    return 0;
+}
+
 static struct source_hold part_hold(struct source_partition *handle)
 {
     struct kafka_source_part *p = lock_part(handle);
@@ -314,6 +334,7 @@ static const struct source_remote_ops remote_ops = {
 static const struct source_partition_ops part_ops = {
     .bounds = part_bounds,
     .fetch = part_fetch,
+    .fetch_ahead = part_fetch_ahead,
     .cleaned = part_cleaned,
     .hold = part_hold,
     .committed = part_committed,

@@ -25,13 +25,20 @@ struct flight_id {
     int32_t partition;
 };
 
+enum { FLIGHT_WORKERS_MAX = 32 };
+
+// What a worker of the pool does for the job (decode_ahead.h).
+struct flight_worker {
+    uint32_t is_busy;
+    struct flight_id end; // its partition, and the offset at which its prefetch ends
+};
+
 struct flight {
     struct uuid lineage; // the job file's incarnation; the page of another file is ignored
     uint32_t phase;
     uint32_t alone; // the record runs as a suspect, and a crash has been counted in advance
     struct flight_id id;
-    uint32_t scouting;        // the scout is at work (decode_ahead.h)
-    struct flight_id scouted; // its partition, and the offset at which its load ends
+    struct flight_worker workers[FLIGHT_WORKERS_MAX];
 };
 
 // Says on the page what runs next. The stores reach memory before the code that they announce.

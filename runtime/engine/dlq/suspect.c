@@ -21,9 +21,8 @@
 // jobs. So while a suspect runs alone no other one does, and an innocent record is not counted
 // again and again with the guilty.
 //
-// The page does not name the record that the job's scout (decode_ahead.h) was decoding, only how
-// far its load reached. Up to there the next process decodes on the job's thread, where a crash has
-// a name.
+// The page does not name the record that a worker (decode_ahead.h) was running, only where its
+// prefetch ends. Up to there the next process works on the job's thread, where a crash has a name.
 //
 // A record that is born inside a job has no turn of its own that could be foreseen; it is counted
 // at the start only, and recognised when it is born. Of the machine's own part (flush, commit)
@@ -60,8 +59,9 @@ void suspect_open(struct suspect *s, struct flight *page, pthread_mutex_t *gate,
             s->flight->phase <= FLIGHT_RETRY ? (enum flight_phase)s->flight->phase : FLIGHT_IDLE;
         s->id = s->flight->id;
         s->alone_before = s->flight->alone != 0;
-        if (s->flight->scouting != 0)
-            s->scouted = s->flight->scouted;
+        for (int i = 0; i < FLIGHT_WORKERS_MAX; i++)
+            if (s->flight->workers[i].is_busy != 0)
+                s->scouted[i] = s->flight->workers[i].end;
     }
     if (s->phase == FLIGHT_STEP)
         s->id = (struct flight_id){0};

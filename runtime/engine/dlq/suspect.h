@@ -26,8 +26,8 @@ struct suspect {
     bool gated;        // the gate is held
     bool cleared;      // the suspect has run or was parked, and is forgotten with the commit
     int64_t crashes;   // how often the process has ended while the suspect ran
-    // Where the scout of the last process was at work when that ended; all zero: it was not.
-    struct flight_id scouted;
+    // Where each worker of the last process was at work when that ended; all zero: it was not.
+    struct flight_id scouted[FLIGHT_WORKERS_MAX];
     int64_t commits; // commits since the start in which the suspect was not met
 };
 

@@ -1,138 +1,77 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The decode-ahead thread, and the prefetches that it exchanges with the job. See decode_ahead.h.
+// A job's prefetches: their memory budget, and their tasks in the pool. See decode_ahead.h.
 #include "runtime/engine/input/decode_ahead.h"
-
-#include <sched.h>
-#include <semaphore.h>
 
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/thread_start.h"
+#include "runtime/base/minmax.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/expr/expr.h"
 
-enum prefetch_state {
-    PREFETCH_FREE,
-    PREFETCH_HELD,
-    PREFETCH_OFFERED,
-    PREFETCH_DECODING,
-    PREFETCH_DROPPED
-};
+_Static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_WORKERS_MAX, "each worker has a crash marker");
 
 enum {
-    // Two prefetch buffers per partition, plus a discarded one that may still be being decoded.
-    PREFETCHES_MAX = 2 * DECODE_AHEAD_PARTITIONS_MAX + 1,
-    ROOM_ALL = 32 * 1024 * 1024, // the memory for decoded records in all prefetches
 #if LEAT_TESTING
+    ROOM_MIN = 64 * 1024,
     ROOM_MAX = 128 * 1024,
     ENTRY_BYTES_TARGET = 32 * 1024,
     FETCH_BYTES_MIN = 1024,
 #else
-    ROOM_MAX = 8 * 1024 * 1024,           // the memory for decoded records in one prefetch
-    ENTRY_BYTES_TARGET = 2 * 1024 * 1024, // fetches are sized to decode to about this much
-    FETCH_BYTES_MIN = 32 * 1024,
+    ROOM_MIN = 16 * 1024, // the memory for the decoded records of one prefetch
+    ROOM_MAX = 16 * 1024 * 1024,
+    ENTRY_BYTES_TARGET = 1024 * 1024, // fetches are sized to decode to about this much
+    FETCH_BYTES_MIN = 16 * 1024,
 #endif
-    GROWTH_FIRST = 4,
+    GROWTH_FIRST = 8,
+    GROWTH_MAX = 1024,
+    PREFETCHES_PER_WORKER = 4, // they keep the workers busy while the job commits
+    PREFETCHES_SPARE_MAX = 2,
 };
 
 struct decode_ahead {
     enum job_scouting how;
     const char *job;
-    struct decode_ahead_source *sources;
+    const struct input_source *inputs;
+    struct stateless_start **starts; // by source; NULL where there is none
     int n_sources;
+    // By worker, then by source. NULL until the first prefetch, since most jobs never lag.
+    struct decode_ahead_source *sources;
     struct flight *page;
-    uint64_t tickets;
-    bool started, failed; // whether the thread was created, and whether its setup failed
-    pthread_t thread;
-    sem_t offered, decoded; // signals to the thread, and back from it (SCOUT_ALWAYS only)
-    atomic_bool ending;
-    atomic_size_t growth; // the ratio of decoded size to fetched size in the last prefetch
-    atomic_int n_prefetches;
-    struct input_prefetch *prefetches[PREFETCHES_MAX];
+    struct input_prefetch *unused; // the dropped and the spare ones
+    size_t bytes;                  // the batches and the room of the others
+    atomic_size_t growth;          // the ratio of decoded size to fetched size in the last prefetch
 };
 
-static bool move(struct input_prefetch *l, enum prefetch_state from, enum prefetch_state to)
+// --- on a worker ---
+
+static void decode_prefetch(struct pool_task *t, int worker)
 {
-    int expected = (int)from;
+    struct input_prefetch *l = container_of(t, struct input_prefetch, task);
+    struct decode_ahead *s = l->owner;
+    const struct decode_ahead_source *source = &s->sources[worker * s->n_sources + l->source];
+    struct flight_worker *marker = &s->page->workers[worker];
+    size_t block = (size_t)(l->arena.end - l->arena.at);
 
-    return atomic_compare_exchange_strong(&l->state, &expected, (int)to);
-}
-
-// --- the decode-ahead thread ---
-
-static struct input_prefetch *oldest_offer(struct decode_ahead *s)
-{
-    struct input_prefetch *oldest = NULL;
-
-    for (int i = 0, n = atomic_load(&s->n_prefetches); i < n; i++) {
-        struct input_prefetch *l = s->prefetches[i];
-
-        if (atomic_load(&l->state) == PREFETCH_OFFERED &&
-            (oldest == NULL || atomic_load(&l->ticket) < atomic_load(&oldest->ticket)))
-            oldest = l;
+    // One block for all entries, which the next prefetch reuses and the job reads in sequence.
+    if (block < l->room || block / 2 > l->room) {
+        arena_deinit(&l->arena);
+        void *whole = arena_alloc(&l->arena, l->room + l->room / 8);
+        (void)whole;
+        arena_reset(&l->arena);
     }
-    return oldest;
-}
-
-static void decode_prefetch(struct decode_ahead *s, struct input_prefetch *l)
-{
-    const struct decode_ahead_source *source = &s->sources[l->source];
-
-    s->page->scouted = (struct flight_id){source->input->entry, l->next, l->partition};
-    __atomic_store_n(&s->page->scouting, 1, __ATOMIC_SEQ_CST);
-    struct decode_ahead_yield y = decode_ahead_batches(source, l);
-    __atomic_store_n(&s->page->scouting, 0, __ATOMIC_SEQ_CST);
+    marker->end = (struct flight_id){source->input->entry, l->next, l->partition};
+    __atomic_store_n(&marker->is_busy, 1, __ATOMIC_SEQ_CST);
+    size_t covered = decode_ahead_batches(source, l);
+    __atomic_store_n(&marker->is_busy, 0, __ATOMIC_SEQ_CST);
     schemas_committed(source->input->schemas); // the job's thread stores these schemas itself
-    if (y.batch_bytes > 0)
-        atomic_store(&s->growth, y.entry_bytes / y.batch_bytes + 1);
-    if (!move(l, PREFETCH_DECODING, PREFETCH_HELD))
-        atomic_store(&l->state, PREFETCH_FREE);
-}
 
-static void *thread_main(void *arg)
-{
-    struct decode_ahead *s = arg;
-
-    while (!atomic_load(&s->ending)) {
-        struct input_prefetch *l = oldest_offer(s);
-
-        if (l == NULL) {
-            (void)sem_wait(&s->offered);
-        } else if (move(l, PREFETCH_OFFERED, PREFETCH_DECODING)) {
-            decode_prefetch(s, l);
-            if (s->how == SCOUT_ALWAYS)
-                (void)sem_post(&s->decoded);
-        }
-    }
-    return NULL;
+    size_t growth = covered > 0 ? l->arena.used / covered + 1 : 2 * atomic_load(&s->growth);
+    if (covered > 0 || !atomic_load(&l->stop))
+        atomic_store(&s->growth, growth < GROWTH_MAX ? growth : GROWTH_MAX);
 }
 
 // --- the job's thread ---
-
-// Lowers the decoding thread's priority. Test builds skip this, because both threads take the locks
-// of failpoints and sanitizers.
-static int lower_priority(const struct decode_ahead *s)
-{
-    if (LEAT_TESTING || s->how == SCOUT_ALWAYS)
-        return 0;
-    return pthread_setschedparam(s->thread, SCHED_IDLE, &(struct sched_param){0});
-}
-
-static void start(struct decode_ahead *s)
-{
-    int code = thread_start(&s->thread, "decode-ahead", thread_main, s);
-
-    s->started = code == 0;
-    if (code == 0)
-        code = lower_priority(s);
-    s->failed = code != 0;
-    if (s->failed)
-        warn_about(CODE("operation-failed"), ((struct trace_subject){"engine", .job = s->job}),
-                   "%s: running without a second core: cannot create a thread with the lowest "
-                   "priority (sched_setscheduler): %s",
-                   s->job, strerror(code));
-}
 
 const char *decode_ahead_obstacle(const struct plan_source *s)
 {
@@ -152,136 +91,162 @@ struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_
     struct decode_ahead *s = heap_alloc(sizeof *s);
     *s = (struct decode_ahead){.how = how,
                                .job = run_plan(run)->job,
-                               .sources = heap_zalloc((size_t)n_sources * sizeof *s->sources + 1),
+                               .inputs = sources,
+                               .starts = heap_zalloc((size_t)n_sources * sizeof *s->starts + 1),
                                .n_sources = n_sources,
                                .page = page,
                                .growth = GROWTH_FIRST};
-    (void)sem_init(&s->offered, 0, 0);
-    (void)sem_init(&s->decoded, 0, 0);
     for (int i = 0; i < n_sources; i++) {
-        struct decode_ahead_source *to = &s->sources[i];
-
-        to->input = heap_alloc(sizeof *to->input);
-        *to->input = sources[i];
-        to->input->schemas =
-            i == 0 ? schemas_clone(sources[i].schemas) : s->sources[0].input->schemas;
-        to->decodes = decode_ahead_obstacle(sources[i].plan) == NULL;
-        early_exprs_find(&to->early, run, sources[i].node);
+        schemas_share(sources[i].schemas);
+        if (decode_ahead_obstacle(sources[i].plan) == NULL && fast_path("stateless_start"))
+            s->starts[i] = stateless_start_new(run, sources[i].node);
     }
+    worker_pool_join();
     return s;
 }
 
-static void prefetch_clear(struct input_prefetch *l)
+static void equip_workers(struct decode_ahead *s)
 {
-    buf_deinit(&l->data);
-    arena_deinit(&l->arena);
+    int n = worker_pool_size() * s->n_sources;
+
+    s->sources = heap_zalloc((size_t)n * sizeof *s->sources);
+    for (int k = 0; k < n; k++) {
+        struct decode_ahead_source *to = &s->sources[k];
+        int i = k % s->n_sources;
+
+        to->input = heap_alloc(sizeof *to->input);
+        *to->input = s->inputs[i];
+        to->input->original = &s->inputs[i];
+        to->input->schemas = i == 0 ? schemas_clone(s->inputs[i].schemas) : to[-1].input->schemas;
+        to->decodes = decode_ahead_obstacle(s->inputs[i].plan) == NULL;
+        to->start = s->starts[i] != NULL ? start_worker_new(s->starts[i]) : NULL;
+    }
+}
+
+// Frees the unused prefetches that no worker has, except for `keep` of them.
+static void free_unused(struct decode_ahead *s, int keep)
+{
+    for (struct input_prefetch **at = &s->unused, *l; (l = *at) != NULL;) {
+        if (!worker_pool_is_idle(&l->task) || keep-- > 0) {
+            at = &l->later;
+            continue;
+        }
+        *at = l->later;
+        buf_deinit(&l->data);
+        arena_deinit(&l->arena);
+        heap_free(l);
+    }
 }
 
 void decode_ahead_free(struct decode_ahead *s)
 {
     if (s == NULL)
         return;
-    atomic_store(&s->ending, true);
-    (void)sem_post(&s->offered);
-    if (s->started)
-        pthread_join(s->thread, NULL);
-    for (int i = 0; i < atomic_load(&s->n_prefetches); i++) {
-        ASSERT(atomic_load(&s->prefetches[i]->state) == PREFETCH_FREE);
-        prefetch_clear(s->prefetches[i]);
-        heap_free(s->prefetches[i]);
+    ASSERT(s->bytes == 0);
+    for (struct input_prefetch *l = s->unused; l != NULL; l = l->later)
+        worker_pool_wait(&l->task);
+    free_unused(s, 0);
+    for (int k = 0; s->sources != NULL && k < worker_pool_size() * s->n_sources; k++) {
+        if (k % s->n_sources == 0)
+            schemas_free(s->sources[k].input->schemas);
+        start_worker_free(s->sources[k].start);
+        heap_free(s->sources[k].input);
     }
-    if (s->n_sources > 0)
-        schemas_free(s->sources[0].input->schemas);
-    for (int i = 0; i < s->n_sources; i++) {
-        early_exprs_deinit(&s->sources[i].early);
-        heap_free(s->sources[i].input);
-    }
-    (void)sem_destroy(&s->offered);
-    (void)sem_destroy(&s->decoded);
+    for (int i = 0; i < s->n_sources; i++)
+        stateless_start_free(s->starts[i]);
+    worker_pool_leave();
     heap_free(s->sources);
+    heap_free(s->starts);
     heap_free(s);
 }
 
-const struct early_exprs *decode_ahead_exprs(const struct decode_ahead *s, int source)
+enum job_scouting decode_ahead_mode(const struct decode_ahead *s)
 {
-    return &s->sources[source].early;
+    return s != NULL ? s->how : SCOUT_NEVER;
 }
 
-bool decode_ahead_is_awaited(const struct decode_ahead *s)
+size_t decode_ahead_bytes(const struct decode_ahead *s)
 {
-    return s->how == SCOUT_ALWAYS;
+    return s != NULL ? s->bytes : 0;
 }
 
-static size_t room_for(int n_parts)
+int decode_ahead_depth(int n_parts)
 {
-    size_t share = ROOM_ALL / (2 * (size_t)n_parts);
-
-    return share < ROOM_MAX ? share : ROOM_MAX;
+    return (PREFETCHES_PER_WORKER * worker_pool_size() + n_parts - 1) / n_parts;
 }
 
-size_t decode_ahead_fetch_bytes(const struct decode_ahead *s, int n_parts)
+size_t decode_ahead_fetch_bytes(const struct decode_ahead *s, int n_parts, size_t budget)
 {
-    size_t room = room_for(n_parts);
-    size_t bytes =
-        (room < ENTRY_BYTES_TARGET ? room : ENTRY_BYTES_TARGET) / atomic_load(&s->growth);
+    int64_t each = (int64_t)budget / n_parts / (decode_ahead_depth(n_parts) + 1) / 4 * 3;
+    int64_t growth = (int64_t)atomic_load(&s->growth);
 
-    return bytes > FETCH_BYTES_MIN ? bytes : FETCH_BYTES_MIN;
+    return (size_t)max_i64(min_i64(each, ENTRY_BYTES_TARGET) / (growth + 1), FETCH_BYTES_MIN);
 }
 
-struct input_prefetch *decode_ahead_take(struct decode_ahead *s, int n_parts)
+struct input_prefetch *decode_ahead_take(struct decode_ahead *s, size_t budget)
 {
-    int n = atomic_load(&s->n_prefetches), i = 0;
+    struct input_prefetch **at = &s->unused, *l;
 
-    ASSERT(n_parts <= DECODE_AHEAD_PARTITIONS_MAX);
-    if (!s->started && !s->failed)
-        start(s);
-    if (s->failed)
+    if (s->how == SCOUT_NEVER || s->bytes >= budget / 8 * 7)
         return NULL;
-    while (i < n && !move(s->prefetches[i], PREFETCH_FREE, PREFETCH_HELD))
-        i++;
-    if (i == PREFETCHES_MAX) // every prefetch buffer was in use when the loop checked it
-        return NULL;
-    if (i == n) {
-        s->prefetches[i] = heap_zalloc(sizeof *s->prefetches[i]);
-        atomic_store(&s->prefetches[i]->state, PREFETCH_HELD);
-        atomic_store(&s->n_prefetches, n + 1);
-    }
-
-    struct input_prefetch *l = s->prefetches[i];
+    if (s->sources == NULL)
+        equip_workers(s);
+    while (*at != NULL && !worker_pool_is_idle(&(*at)->task))
+        at = &(*at)->later;
+    if ((l = *at) != NULL)
+        *at = l->later;
+    else
+        l = heap_zalloc(sizeof *l);
     buf_clear(&l->data);
-    l->room = room_for(n_parts);
+    arena_reset(&l->arena);
+    l->task.run = decode_prefetch;
+    l->later = NULL;
+    l->owner = s;
+    l->batches.n = l->room = 0;
     atomic_store(&l->n_entries, 0);
     atomic_store(&l->stop, false);
     return l;
 }
 
-void decode_ahead_offer(struct decode_ahead *s, struct input_prefetch *l)
+// A prefetch that no worker can take stays valid: it has batches, and no entries.
+void decode_ahead_offer(struct input_prefetch *l, size_t budget)
 {
-    ASSERT(atomic_load(&l->state) == PREFETCH_HELD);
+    struct decode_ahead *s = l->owner;
+    int64_t needed = (int64_t)(l->data.n * atomic_load(&s->growth)) / 4 * 5;
+    int64_t left = (int64_t)budget - (int64_t)(s->bytes + l->data.n);
+
     l->batches = buf_bytes(&l->data);
-    atomic_store(&l->ticket, ++s->tickets);
-    atomic_store(&l->state, PREFETCH_OFFERED);
-    (void)sem_post(&s->offered);
-    while (s->how == SCOUT_ALWAYS && sem_wait(&s->decoded) != 0)
-        continue; // sem_wait was interrupted by a signal
+    l->room = (size_t)max_i64(min_i64(min_i64(needed, left), ROOM_MAX), ROOM_MIN);
+    s->bytes += l->batches.n + l->room;
+
+    int code = worker_pool_submit(&l->task, false);
+    if (code == 0)
+        return;
+    s->how = SCOUT_NEVER;
+    warn_about(CODE("operation-failed"), ((struct trace_subject){"engine", .job = s->job}),
+               "%s: running without a second core: cannot create a thread: %s", s->job,
+               strerror(code));
 }
 
 void decode_ahead_cancel(struct input_prefetch *l)
 {
-    if (!move(l, PREFETCH_OFFERED, PREFETCH_HELD))
+    if (!worker_pool_cancel(&l->task))
         atomic_store(&l->stop, true);
 }
 
 void decode_ahead_drop(struct input_prefetch *l)
 {
+    struct decode_ahead *s = l->owner;
+
     decode_ahead_cancel(l);
-    if (!move(l, PREFETCH_DECODING, PREFETCH_DROPPED))
-        atomic_store(&l->state, PREFETCH_FREE);
+    s->bytes -= l->batches.n + l->room;
+    l->later = s->unused;
+    s->unused = l;
+    free_unused(s, PREFETCHES_SPARE_MAX);
 }
 
 void decode_ahead_trim(struct decode_ahead *s)
 {
-    for (int i = 0; s != NULL && i < atomic_load(&s->n_prefetches); i++)
-        if (atomic_load(&s->prefetches[i]->state) == PREFETCH_FREE)
-            prefetch_clear(s->prefetches[i]);
+    if (s != NULL)
+        free_unused(s, 0);
 }

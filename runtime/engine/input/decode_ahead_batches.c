@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decodes one prefetch on the decode-ahead thread: an entry for each batch and each record, in
-// order. See decode_ahead.h.
+// Decodes one prefetch on a worker: an entry for each batch and each record, in order. See
+// decode_ahead.h.
 #include "runtime/engine/input/decode_ahead.h"
 
 #include "runtime/base/datetime.h"
@@ -16,14 +16,14 @@ struct walk {
     struct input_prefetch *prefetch;
     const struct decoded_entry **link; // the `next` pointer of the last entry in the list
     size_t n_entries;
+    size_t covered; // the bytes of the batches that are decoded
     int64_t near; // the event time of the last record
     struct err ignored;
 };
 
-static struct decoded_entry *entry_new(struct walk *w, int n_values)
+static struct decoded_entry *entry_new(struct walk *w)
 {
-    return arena_alloc(&w->prefetch->arena,
-                       sizeof(struct decoded_entry) + (size_t)n_values * sizeof(struct value));
+    return arena_alloc(&w->prefetch->arena, sizeof(struct decoded_entry));
 }
 
 static void publish(const struct walk *w)
@@ -58,15 +58,16 @@ static bool decode(struct walk *w, struct decoded_entry *n)
     if (n->event.change != NULL && n->event.change->n_gaps > 0)
         return false; // the job completes the row from its state
     w->near = n->event.time;
-    n->n_values = early_exprs_evaluate(&w->source->early, &n->event, n->values, &w->ignored);
-    return n->n_values >= 0;
+    n->result = w->source->start != NULL ? start_worker_run(w->source->start, &n->event)
+                                         : (struct start_result){0};
+    return true;
 }
 
 // Decodes one batch. Returns false after an error, at the memory limit, or when cancelled.
 static bool walk_batch(struct walk *w, struct bytes batch)
 {
     struct input_prefetch *l = w->prefetch;
-    struct decoded_entry *n = entry_new(w, 0);
+    struct decoded_entry *n = entry_new(w);
     size_t left = l->room > l->arena.used ? l->room - l->arena.used : 0;
 
     n->kind = DECODED_BATCH;
@@ -77,33 +78,33 @@ static bool walk_batch(struct walk *w, struct bytes batch)
     struct batch_iter it = n->iter;
     bool more = entry_add(w, n);
     while (more && it.i < it.header.n_records) {
-        n = entry_new(w, w->source->early.n);
+        n = entry_new(w);
         if (batch_iter_next(&it, &n->record, &w->ignored) != 1)
             return false;
         n->kind = w->source->decodes && decode(w, n) ? DECODED_EVENT : DECODED_RECORD;
         more = entry_add(w, n);
     }
+    w->covered += it.i < it.header.n_records ? batch.n * (size_t)it.i / (size_t)it.header.n_records
+ : batch.n;
     return more;
 }
 
-struct decode_ahead_yield decode_ahead_batches(const struct decode_ahead_source *s,
-                                               struct input_prefetch *l)
+size_t decode_ahead_batches(const struct decode_ahead_source *s, struct input_prefetch *l)
 {
     struct walk w = {.source = s, .prefetch = l, .link = &l->first, .near = DATETIME_NOWHERE};
-    struct decode_ahead_yield y = {0};
     struct batch_header h;
 
-    arena_reset(&l->arena);
-    while (y.batch_bytes < l->batches.n) {
-        struct bytes rest = bytes_of(l->batches.p + y.batch_bytes, l->batches.n - y.batch_bytes);
+    while (w.covered < l->batches.n) {
+        struct bytes rest = bytes_of(l->batches.p + w.covered, l->batches.n - w.covered);
 
         if (batch_read(rest, &h, &w.ignored) != 0)
             break;
         rest.n = batch_size(&h);
-        if (!(h.attributes & BATCH_CONTROL) && !walk_batch(&w, rest))
+        if (h.attributes & BATCH_CONTROL)
+            w.covered += rest.n;
+        else if (!walk_batch(&w, rest))
             break;
-        y = (struct decode_ahead_yield){y.batch_bytes + rest.n, l->arena.used};
     }
     publish(&w);
-    return y;
+    return w.covered;
 }

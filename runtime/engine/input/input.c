@@ -10,7 +10,7 @@
 // Memory: one fetch buffer per partition, sized so that all together stay below a bound, and two
 // arenas: of the batch being read (when it was compressed) and of the head. A head is decoded when
 // it becomes one, since the merge needs its event time; everything that processing makes goes into
-// the same arena, and one reset frees it. While the job is behind, its scout may have decoded the
+// the same arena, and one reset frees it. While the job is behind, a worker may have decoded the
 // head already (input_ahead.c).
 //
 // Never jumps: a stored offset that the log does not have, a topic with another id, a partition

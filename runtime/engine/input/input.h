@@ -16,10 +16,10 @@
 #include "runtime/engine/input/watermark.h"
 #include "runtime/expr/unclear_time.h"
 
-// What a partition has of the scout (input_ahead.c).
+// A partition's prefetches (input_ahead.c).
 struct input_scouted {
-    struct input_prefetch *load;              // the load whose batches are in `data`, or NULL
-    struct input_prefetch *ahead; // the load that has been offered for later, or NULL
+    struct input_prefetch *load;  // the one whose batches are in `data`, or NULL
+    struct input_prefetch *ahead; // the first of those that follow it without a gap, or NULL
     const struct decoded_entry *const *link; // leads to the next note; NULL: no more are taken
     size_t n_taken, n_notes;              // notes of `load`: those taken, and those known of
     const struct decoded_entry *note;        // the note with the event of `record`, or NULL
@@ -107,6 +107,7 @@ struct input_source {
     struct watermark wm; // the source's watermark, with one part for each partition
     bool *drained;       // by partition: nothing is left to read
     struct unclear_time_warning unclear_time; // the only field that input_decode changes
+    const struct input_source *original; // in a worker's copy: whose `unclear_time` counts
 };
 
 // Since when a partition has been drained. A trial hands this from a crashed job to the next.
@@ -131,11 +132,11 @@ struct inputs {
     int64_t decision_time;      // the event time of the events that commands produce in this step
     const struct suspect *suspect;
     struct decode_ahead *scout;                 // NULL: the job has none
-    int64_t n_scouted;                   // how many events have come from the scout
+    int64_t n_scouted;                   // how many events have come from the pool
     bool is_past_crash;                  // the job has read up to suspect.scouted
     size_t fetch_bytes;                  // how much one partition fetches at a time
     size_t bytes_max;                    // how much all partitions fetch together
-    bool decodes_ahead;                  // there is memory for the scout
+    bool decodes_ahead;                  // there is memory for prefetches
     bool keyed;                          // order per key matters: partitions must not appear
     bool may_grow;                       // in tests, partitions may appear even when `keyed` is set
     const struct input_drained *drained; // idle clocks taken over from a crashed job, or NULL
@@ -268,16 +269,16 @@ bool inputs_unplaced(const struct inputs *in);
 
 // --- input_ahead.c ---
 
-// Puts the batches from p->next on into p->data, and has the scout begin with those after them.
+// Puts the batches from p->next on into p->data, and offers those after them to the pool.
 int input_fetch(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
 void input_drop_loads(struct input_part *p);
-// These three return false if the scout has not done the work. Otherwise they leave the partition
+// These three return false if no worker has done the work. Otherwise they leave the partition
 // as batch_iter_init, batch_iter_next and input_decode would.
 bool input_take_batch(struct input_part *p, struct bytes batch);
 bool input_take_record(struct input_part *p);
 bool input_take_event(struct inputs *in, struct input_part *p, const struct input_raw *raw);
-// The values that the scout has computed for the partition's head.
-struct early_exprs_known inputs_leads(const struct inputs *in, const struct input_part *p);
+// Returns how the job may use the pool with its present share of memory.
+enum job_scouting inputs_scouting(const struct inputs *in);
 
 // --- input_shard.c ---
 

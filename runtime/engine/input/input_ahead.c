@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The job's side of decode-ahead (decode_ahead.h): a partition keeps one prefetch in flight, and
-// uses its decoded entries instead of opening batches and decoding records. The partition's own
+// The job's side of decode-ahead (decode_ahead.h): a partition keeps a queue of prefetches, and
+// uses their decoded entries instead of opening batches and decoding records. The partition's own
 // batch iterator advances with each entry, so that the job can take over at any point.
 #include "runtime/engine/input/input.h"
 
@@ -9,41 +9,57 @@
 
 enum { CACHE_LINE = 64, PREFETCH_FROM = 2048, PREFETCH_LINES = 8 };
 
+static bool is_before(const struct inputs *in, struct flight_id end)
+{
+    for (int i = 0; i < in->n_parts && end.offset > 0; i++) {
+        const struct input_part *p = &in->parts[i];
+
+        if (in->sources[p->source].entry == end.entry && p->partition == end.partition &&
+            p->next < end.offset)
+            return true;
+    }
+    return false;
+}
+
 // Tests whether the job has read past what was being decoded ahead when the last process crashed.
 static bool is_past_crash(struct inputs *in)
 {
-    struct flight_id at = in->suspect->scouted;
-
-    for (int i = 0; i < in->n_parts && at.offset > 0 && !in->is_past_crash; i++) {
-        const struct input_part *p = &in->parts[i];
-
-        if (in->sources[p->source].entry == at.entry && p->partition == at.partition &&
-            p->next < at.offset)
+    for (int i = 0; i < FLIGHT_WORKERS_MAX && !in->is_past_crash; i++)
+        if (is_before(in, in->suspect->scouted[i]))
             return false;
-    }
     in->is_past_crash = true;
     return true;
 }
 
+enum job_scouting inputs_scouting(const struct inputs *in)
+{
+    return in->decodes_ahead ? decode_ahead_mode(in->scout) : SCOUT_NEVER;
+}
+
 static bool may_decode_ahead(struct inputs *in, const struct input_part *p)
 {
-    return in->scout != NULL && in->decodes_ahead && p->log->ops->fetches_ahead &&
-           in->n_parts <= DECODE_AHEAD_PARTITIONS_MAX && in->suspect->phase == FLIGHT_IDLE &&
-           (fail_switch("scout_forgets") || is_past_crash(in));
+    return inputs_scouting(in) != SCOUT_NEVER && p->log->ops->fetch_ahead != NULL &&
+           in->suspect->phase == FLIGHT_IDLE && (fail_switch("scout_forgets") || is_past_crash(in));
+}
+
+// Prefetches replace the partitions' own fetches, and may use as much memory again.
+static size_t prefetch_budget(const struct inputs *in)
+{
+    return 2 * in->bytes_max;
 }
 
 static size_t fetch_bytes(const struct inputs *in)
 {
-    size_t bytes = decode_ahead_fetch_bytes(in->scout, in->n_parts);
+    size_t bytes = decode_ahead_fetch_bytes(in->scout, in->n_parts, prefetch_budget(in));
 
     return bytes < in->fetch_bytes ? bytes : in->fetch_bytes;
 }
 
-// Fetches batches and hands them to the decode-ahead thread. Returns NULL if there are none. Errors
-// are ignored: the job hits them again when it reaches that offset.
+// Fetches batches and offers them to the pool. Returns NULL if there are none. Errors are ignored:
+// the job hits them again when it reaches that offset.
 static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int64_t from)
 {
-    struct input_prefetch *l = decode_ahead_take(in->scout, in->n_parts);
+    struct input_prefetch *l = decode_ahead_take(in->scout, prefetch_budget(in));
     struct err ignored = {0};
 
     if (l == NULL)
@@ -51,13 +67,29 @@ static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int
     l->source = p->source;
     l->partition = p->partition;
     l->from = l->next = from;
-    if (p->log->ops->fetch(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) != 0 ||
+    if (p->log->ops->fetch_ahead(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) != 0 ||
         l->data.n == 0) {
         decode_ahead_drop(l);
         return NULL;
     }
-    decode_ahead_offer(in->scout, l);
+    decode_ahead_offer(l, prefetch_budget(in));
     return l;
+}
+
+// Fills the partition's queue with the batches from `from` on, as far as the stable end.
+static void fill_queue(struct inputs *in, struct input_part *p, int64_t from)
+{
+    struct input_prefetch **at = &p->scouted.ahead;
+
+    for (int n = decode_ahead_depth(in->n_parts); n > 0 && from < p->stable; n--) {
+        if (*at == NULL && (*at = offer(in, p, from)) == NULL)
+            break;
+        from = (*at)->next;
+        at = &(*at)->later;
+    }
+    if (inputs_scouting(in) == SCOUT_ALWAYS)
+        for (struct input_prefetch *l = p->scouted.ahead; l != NULL; l = l->later)
+            worker_pool_wait(&l->task);
 }
 
 static void swap_data(struct input_part *p)
@@ -74,26 +106,28 @@ void input_drop_loads(struct input_part *p)
         swap_data(p);
         decode_ahead_drop(p->scouted.load);
     }
-    if (p->scouted.ahead != NULL)
-        decode_ahead_drop(p->scouted.ahead);
+    for (struct input_prefetch *l; (l = p->scouted.ahead) != NULL; decode_ahead_drop(l))
+        p->scouted.ahead = l->later;
     p->scouted = (struct input_scouted){0};
 }
 
 int input_fetch(struct inputs *in, struct input_part *p, struct err *e)
 {
-    struct input_prefetch *l = NULL;
+    struct input_prefetch *l = p->scouted.ahead;
     bool decodes_ahead = may_decode_ahead(in, p);
     int rc = 0;
 
-    if (p->scouted.ahead != NULL && p->scouted.ahead->from == p->next) {
-        l = p->scouted.ahead;
+    if (l != NULL && l->from == p->next)
         p->scouted.ahead = NULL;
-    }
+    else
+        l = NULL;
     input_drop_fetched(p);
-    if (l == NULL && decodes_ahead && decode_ahead_is_awaited(in->scout))
-        l = offer(in, p, p->next);
+    if (l == NULL && decodes_ahead && inputs_scouting(in) == SCOUT_ALWAYS) {
+        fill_queue(in, p, p->next);
+        l = p->scouted.ahead;
+    }
     if (l != NULL) {
-        p->scouted = (struct input_scouted){.load = l, .link = &l->first};
+        p->scouted = (struct input_scouted){.load = l, .ahead = l->later, .link = &l->first};
         swap_data(p);
         p->fetched = l->next;
     } else {
@@ -101,8 +135,8 @@ int input_fetch(struct inputs *in, struct input_part *p, struct err *e)
         rc = p->log->ops->fetch(p->log, p->next, decodes_ahead ? fetch_bytes(in) : in->fetch_bytes,
                                 &p->data, &p->fetched, e);
     }
-    if (rc == 0 && decodes_ahead && p->data.n > 0 && p->fetched < p->stable)
-        p->scouted.ahead = offer(in, p, p->fetched);
+    if (rc == 0 && decodes_ahead && p->data.n > 0)
+        fill_queue(in, p, p->fetched);
     return rc;
 }
 
@@ -170,14 +204,4 @@ bool input_take_event(struct inputs *in, struct input_part *p, const struct inpu
     p->event.view.arena = raw->arena;
     in->n_scouted++;
     return true;
-}
-
-struct early_exprs_known inputs_leads(const struct inputs *in, const struct input_part *p)
-{
-    const struct decoded_entry *n = p->scouted.note;
-
-    if (n == NULL)
-        return (struct early_exprs_known){0};
-    return (struct early_exprs_known){decode_ahead_exprs(in->scout, p->source)->exprs, n->values,
-                                      n->n_values};
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Deserializes a source's record into an event: scans its value, reads its headers and extracts its
-// event time. Used for the head of a partition, on the decode-ahead thread, and for retries of
+// event time. Used for the head of a partition, on the workers of the pool, and for retries of
 // parked records.
 #include "runtime/engine/input/input.h"
 
@@ -41,14 +41,17 @@ static int event_time(const struct input_source *s, const struct input_raw *raw,
     unclear_time_watch(&unclear);
     rc = plan_expr_eval(&s->plan->time, &env, NULL, &v, e);
     unclear_time_watch(NULL);
-    if (unclear.is_found)
-        unclear_time_warn((struct unclear_time_warning *)&s->unclear_time, &unclear);
+    if (unclear.is_found) {
+ const struct input_source *own = s->original != NULL ? s->original : s;
+
+        unclear_time_warn((struct unclear_time_warning *)&own->unclear_time, &unclear);
+}
     if (rc == 0 && raw->time != NULL)
         *raw->time = v;
     return rc == 0 ? event_time_of(&s->plan->time, &v, near_time(raw), &ev->time, e) : rc;
 }
 
-// Tests whether the event time `t` from the decode-ahead thread is what the job would compute.
+// Tests whether the event time `t` from a worker is what the job would compute.
 bool input_time_holds(const struct input_source *s, const struct input_raw *raw,
                       const struct value *given, int64_t t)
 {

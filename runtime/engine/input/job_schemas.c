@@ -214,12 +214,16 @@ struct schemas *schemas_new(const struct plan *p, struct catalog *c)
     return s;
 }
 
+void schemas_share(struct schemas *s)
+{
+    if (s != NULL && s->shared == NULL && s->catalog != NULL)
+        s->shared = schema_cache_new();
+}
+
 struct schemas *schemas_clone(struct schemas *s)
 {
     if (s == NULL)
         return NULL;
-    if (s->shared == NULL && s->catalog != NULL)
-        s->shared = schema_cache_new();
     return schemas_new(s->plan, s->shared != NULL ? &s->shared->catalog : NULL);
 }
 

@@ -21,8 +21,10 @@ struct schemas;
 // Returns NULL if the plan uses no schema ids. Only schemas_value and schemas_key reject NULL. If
 // `c` is NULL, as in tests, each subject's schema gets the id stored in the plan, or 0.
 struct schemas *schemas_new(const struct plan *p, struct catalog *c);
+// Prepares for schemas_clone. Call this before `s` has read a record.
+void schemas_share(struct schemas *s);
 // Creates a copy for another thread, which decodes like `s` but knows only the schemas that `s` has
-// seen. Free it before `s`. Call this before `s` has read a record.
+// seen. Free it before `s`.
 struct schemas *schemas_clone(struct schemas *s);
 void schemas_free(struct schemas *s);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A lock-free cache of the first schemas that a job has seen, as a catalog for the decode-ahead
-// thread (decode_ahead.h). The job's thread adds and the other thread reads. Any other schema gives
+// A lock-free cache of the first schemas that a job has seen, as a catalog for the workers of
+// the pool (decode_ahead.h). The job's thread adds and the workers read. Any other schema gives
 // LEAT_EAGAIN, so the job itself decodes the first record of each schema, and stores that schema in
 // its database.
 #ifndef LEAT_ENGINE_INPUT_SCHEMA_CACHE_H

@@ -14,12 +14,17 @@
 // With many partitions the rows of a batch lie far apart, and waiting for memory would take longer
 // than packing them. So they are first listed batch by batch, and fetched some rows ahead.
 //
+// Packing a batch reads only its rows, and writes only its own part of `packed`. So the workers of
+// the pool pack the batches of a large step, a few ahead of the job's thread. That adds them to the
+// store in their order, and packs too whenever the next one is not ready.
+//
 // After the commit the batches stay until the next step begins: the relay, which sends what is in
 // the store, need not read them back from there. Those of a sealed step stay until it is confirmed.
 #include "runtime/engine/output/outputs.h"
 
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/base/varint.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -33,6 +38,10 @@ enum {
     AHEAD_ROWS = 8,
     AHEAD_BYTES = 512, // the processor finds the rest of a longer row by itself
     CACHE_LINE_BYTES = 64,
+    ROW_OVERHEAD_MAX = 32,             // the most that a row adds to a batch besides its key, value and headers
+    POOL_STEP_BYTES_MIN = 1024 * 1024, // a smaller step or batch is not worth waking a worker
+    POOL_BATCH_BYTES_MIN = 16 * 1024,
+    PACKINGS_MAX = 16,
 };
 
 // A dead letter is cut to fit but cannot be parked, so its topic has at least the default.
@@ -187,22 +196,32 @@ static void encode_headers(struct buf *b, const struct header *headers, size_t n
     }
 }
 
-static int check_size(const struct outputs *o, const struct output_new *row, struct err *e)
+static size_t size_of(const struct output_new *row)
 {
-    const struct output_dest *d = &o->dests[row->dest];
     size_t n = row->key.n + row->value.n;
 
     for (size_t i = 0; i < row->n_headers; i++)
         n += row->headers[i].name.n + row->headers[i].value.n + 2 * VARINT32_MAX;
-    if (row->n_headers > RECORD_HEADERS_MAX)
+    return n;
+}
+
+// Returns 1 if the topic gets a row of this size, 0 if the row is left out, or an error.
+static int takes_row(const struct outputs *o, int dest, size_t size, size_t n_headers, struct err *e)
+{
+    const struct output_dest *d = &o->dests[dest];
+
+    if (n_headers > RECORD_HEADERS_MAX)
         return err_set(e, LEAT_EBUDGET, "output to %s with %zu headers: at most %d are allowed",
-                       d->topic, row->n_headers, RECORD_HEADERS_MAX);
-    if ((int64_t)n > d->row_bytes_max)
+                       d->topic, n_headers, RECORD_HEADERS_MAX);
+    if ((int64_t)size > d->row_bytes_max)
         return err_set(e, LEAT_EBUDGET,
                        "output to %s of %zu bytes: at most %lld fit into a batch; raise the "
                        "topic's max.message.bytes",
-                       d->topic, n, (long long)d->row_bytes_max);
-    return 0;
+                       d->topic, size, (long long)d->row_bytes_max);
+    if (o->is_published && !(d->kinds & (OUTPUT_ROWS | OUTPUT_LETTERS)))
+        return 0;
+    ASSERT(!o->committed);
+    return 1;
 }
 
 static struct output_row *new_row(struct outputs *o)
@@ -219,26 +238,25 @@ static struct output_row *new_row(struct outputs *o)
 // topic:partition@offset, once per output: printf would take longer than the row's other parts.
 static void append_cause(struct buf *b, const struct output_new *row)
 {
-    char digits[NUMBER_TEXT_SIZE];
-
     buf_append_bytes(b, row->topic);
-    buf_append_byte(b, ':');
-    buf_append(b, digits, number_format_int(row->partition, digits));
-    buf_append_byte(b, '@');
-    buf_append(b, digits, number_format_int(row->offset, digits));
+    buf_reserve(b, 2 + 2 * NUMBER_TEXT_SIZE);
+
+    char *at = (char *)b->p + b->n;
+    *at++ = ':';
+    at += number_format_int(row->partition, at);
+    *at++ = '@';
+    at += number_format_int(row->offset, at);
+    b->n = (size_t)(at - (char *)b->p);
 }
 
-int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
+// The key is hashed while it is in the cache, which it no longer is at the end of the step.
+static uint32_t spread_of(struct bytes key, int32_t partition)
 {
-    struct output_row *r;
-    size_t pos;
-    int rc = check_size(o, row, e);
+    return bytes_is_null(key) ? (uint32_t)partition : bytes_murmur2(key) & INT32_MAX;
+}
 
-    if (rc != 0 ||
-        (o->is_published && !(o->dests[row->dest].kinds & (OUTPUT_ROWS | OUTPUT_LETTERS))))
-        return rc;
-    ASSERT(!o->committed);
-    r = new_row(o);
+static inline void encode_row(const struct output_new *row, struct buf *b, struct output_row *r)
+{
     *r = (struct output_row){
         .dest = row->dest,
         .null_key = bytes_is_null(row->key),
@@ -246,18 +264,52 @@ int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
         .n_headers = (int32_t)row->n_headers,
         .partition_hint = (uint32_t)row->partition,
         .time = row->time,
-        .pos = o->bytes.n,
+        .pos = b->n,
         .key_n = (uint32_t)row->key.n,
+        .spread = spread_of(row->key, row->partition),
         .value_n = row->value.n,
     };
-    buf_append_bytes(&o->bytes, row->key);
-    buf_append_bytes(&o->bytes, row->value);
-    pos = o->bytes.n;
-    encode_headers(&o->bytes, row->headers, row->n_headers);
-    r->headers_n = (uint32_t)(o->bytes.n - pos);
-    pos = o->bytes.n;
-    append_cause(&o->bytes, row);
-    r->cause_n = (uint32_t)(o->bytes.n - pos);
+    buf_append_bytes(b, row->key);
+    buf_append_bytes(b, row->value);
+
+    size_t pos = b->n;
+    encode_headers(b, row->headers, row->n_headers);
+    r->headers_n = (uint32_t)(b->n - pos);
+    pos = b->n;
+    append_cause(b, row);
+    r->cause_n = (uint32_t)(b->n - pos);
+}
+
+int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
+{
+    int rc = takes_row(o, row->dest, size_of(row), row->n_headers, e);
+
+    if (rc != 1)
+        return rc;
+    encode_row(row, &o->bytes, new_row(o));
+    DEBUG_ASSERT(outputs_are_sound(o));
+    return 0;
+}
+
+void outputs_encode(const struct output_new *row, struct buf *b, struct output_encoded *out)
+{
+    encode_row(row, b, &out->row);
+    out->size = size_of(row);
+}
+
+int outputs_add_encoded(struct outputs *o, int dest, const struct output_encoded *x,
+                        const uint8_t *bytes, struct err *e)
+{
+    int rc = takes_row(o, dest, x->size, (size_t)x->row.n_headers, e);
+
+    if (rc != 1)
+        return rc;
+
+    struct output_row *r = new_row(o);
+    *r = x->row;
+    r->dest = dest;
+    r->pos = o->bytes.n;
+    buf_append(&o->bytes, bytes, r->key_n + r->value_n + r->headers_n + r->cause_n);
     DEBUG_ASSERT(outputs_are_sound(o));
     return 0;
 }
@@ -276,6 +328,7 @@ void outputs_add_again(struct outputs *o, const struct outbox_row *row)
                                       .time = row->time,
                                       .pos = o->bytes.n,
                                       .key_n = (uint32_t)row->key.n,
+ .spread = spread_of(row->key, row->partition),
                                       .value_n = row->value.n,
                                       .headers_n = (uint32_t)row->headers.n,
                                       .cause_n = (uint32_t)row->cause.n};
@@ -344,14 +397,22 @@ int outputs_sift(struct outputs *o,
     return rc < 0 ? rc : 0;
 }
 
-static void new_batch(struct outputs *o, const struct outbox_row *row)
+static void new_batch(struct outputs *o, const struct output_dest *d, int32_t partition)
 {
     if (o->n_batches == o->cap_batches) {
         o->cap_batches = o->cap_batches ? o->cap_batches * 2 : 16;
         o->batches = heap_realloc(o->batches, o->cap_batches * sizeof *o->batches);
     }
     o->batches[o->n_batches++] = (struct output_batch){
-        .stored = {.topic = row->topic, .topic_id = row->topic_id, .partition = row->partition}};
+        .room = BATCH_HEADER_BYTES,
+        .stored = {.topic = bytes_str(d->topic), .topic_id = d->id, .partition = partition}};
+}
+
+static bool goes_to(const struct outputs *o, const struct output_row *r, int32_t partition)
+{
+    struct outbox_row row = outputs_row(o, r);
+
+    return outputs_partition(&row, o->dests[r->dest].n_partitions) == partition;
 }
 
 // Counts the row into the open batch of its partition, or starts one with it.
@@ -359,27 +420,28 @@ static void place_row(struct outputs *o, size_t i)
 {
     const struct output_row *r = &o->rows[i];
     struct output_dest *d = &o->dests[r->dest];
-    struct outbox_row row = outputs_row(o, r);
-    int64_t bytes = (int64_t)(r->key_n + r->value_n + r->headers_n) + 32;
-    struct output_slot *slot;
+    int64_t bytes = (int64_t)(r->key_n + r->value_n + r->headers_n) + ROW_OVERHEAD_MAX;
+    int32_t partition = (int32_t)(r->spread % (uint32_t)d->n_partitions);
+    struct output_slot *slot = &d->slots[partition];
 
-    row.partition = outputs_partition(&row, d->n_partitions);
-    slot = &d->slots[row.partition];
+    DEBUG_ASSERT(goes_to(o, r, partition));
     if (slot->rows == 0 || slot->rows >= BATCH_ROWS_MAX || slot->bytes + bytes > BATCH_BYTES_GOAL ||
         slot->bytes + bytes > d->row_bytes_max) {
         *slot = (struct output_slot){.batch = o->n_batches};
-        new_batch(o, &row);
+        new_batch(o, d, partition);
     }
     o->batch_of[i] = slot->batch;
     o->batches[slot->batch].end++;
+    o->batches[slot->batch].room += (size_t)bytes;
     slot->rows++;
     slot->bytes += bytes;
 }
 
-// Lists the rows batch by batch. Before that, the `end` of a batch is the number of its rows.
+// Lists the rows batch by batch, and gives each batch its part of `packed`. Before that, the `end`
+// of a batch is the number of its rows.
 static void order_rows(struct outputs *o)
 {
-    size_t first = 0;
+    size_t first = 0, pos = o->packed.n;
 
     for (size_t i = 0; i < o->n_batches; i++) {
         struct output_batch *b = &o->batches[i];
@@ -387,7 +449,11 @@ static void order_rows(struct outputs *o)
 
         b->first = b->end = first;
         first += n;
+        b->pos = pos;
+        pos += b->room;
     }
+    buf_reserve(&o->packed, pos - o->packed.n);
+    o->packed.n = pos;
     for (size_t i = 0; i < o->n; i++)
         o->order[o->batches[o->batch_of[i]].end++] = i;
 }
@@ -436,38 +502,114 @@ static int number_batches(struct outputs *o, struct store *s, struct err *e)
     return rc;
 }
 
-static int write_batch(struct outputs *o, struct output_batch *batch, struct store *s,
-                       struct err *e)
-{
-    struct outbox_batch *b = &batch->stored;
+// The packing of one batch.
+struct packing {
+    struct pool_task task;
+    const struct outputs *outputs;
+    struct output_batch *batch;
+    struct packer *packer;
+    int64_t producer_id;
+    bool is_packed;
+};
 
-    packer_reset(&o->packer);
-    for (size_t k = batch->first; k < batch->end; k++) {
+static int pack_batch(struct packing *x, struct err *e)
+{
+    const struct outputs *o = x->outputs;
+    struct outbox_batch *b = &x->batch->stored;
+
+    packer_reset(x->packer);
+    for (size_t k = x->batch->first; k < x->batch->end; k++) {
         struct outbox_row row = ordered_row(o, k);
-        packer_add(&o->packer, &row);
+        packer_add(x->packer, &row);
     }
-    int rc = packer_finish(&o->packer, s->producer_id, b, e);
-    if (rc == 0)
-        rc = s->ops->outbox_add(s, b, e);
+    int rc = packer_finish(x->packer, x->producer_id, b, e);
     if (rc != 0)
         return rc;
-    batch->pos = o->packed.n;
-    buf_append_bytes(&o->packed, b->bytes);
-    b->bytes.p = NULL;
-    b->places = BYTES_NULL;
+    ASSERT(b->bytes.n <= x->batch->room);
+    memcpy(o->packed.p + x->batch->pos, b->bytes.p, b->bytes.n);
+    x->is_packed = true;
     return 0;
 }
 
-int outputs_write(struct outputs *o, struct store *s, struct err *e)
+// After an error the batch is not packed, so store_batch tries again and reports it.
+static void pack_task(struct pool_task *t, int worker)
+{
+    (void)worker;
+    (void)pack_batch(container_of(t, struct packing, task), NULL);
+}
+
+static int store_batch(struct packing *x, struct store *s, struct err *e)
+{
+    struct outbox_batch *b = &x->batch->stored;
+    int rc = x->is_packed ? 0 : pack_batch(x, e);
+
+    if (rc == 0)
+        rc = s->ops->outbox_add(s, b, e);
+    b->bytes.p = NULL;
+    b->places = BYTES_NULL;
+    return rc;
+}
+
+// Returns when no worker has the packing at `i`. Until then the job's thread packs the later ones.
+static void reclaim_packing(struct packing *ring, size_t n, size_t i)
+{
+    struct pool_task *t = &ring[i].task;
+
+    (void)worker_pool_cancel(t);
+    for (size_t k = 1; k < n && !worker_pool_is_idle(t); k++)
+        if (worker_pool_cancel(&ring[(i + k) % n].task))
+            pack_task(&ring[(i + k) % n].task, 0);
+    worker_pool_wait(t);
+}
+
+static int write_batches(struct outputs *o, struct store *s, enum job_scouting pool, struct err *e)
+{
+    size_t n = pool == SCOUT_NEVER ? 1 : (size_t)min_i64(2 * worker_pool_size() + 2, PACKINGS_MAX);
+    struct packer more[PACKINGS_MAX];
+    struct packing ring[PACKINGS_MAX];
+    size_t begun = 0;
+    int rc = 0;
+
+    for (size_t i = 1; i < n; i++)
+        packer_init(&more[i]);
+    for (size_t i = 0; i < o->n_batches && rc == 0; i++) {
+        for (; begun < i + n && begun < o->n_batches; begun++) {
+            struct packing *x = &ring[begun % n];
+
+            *x = (struct packing){.task.run = pack_task,
+                                  .outputs = o,
+                                  .batch = &o->batches[begun],
+                                  .packer = x == ring ? &o->packer : &more[x - ring],
+                                  .producer_id = s->producer_id};
+            if (pool == SCOUT_ALWAYS || (n > 1 && x->batch->room >= POOL_BATCH_BYTES_MIN))
+                (void)worker_pool_submit(&x->task, true);
+        }
+        if (pool == SCOUT_ALWAYS)
+            worker_pool_wait(&ring[i % n].task);
+        reclaim_packing(ring, begun < n ? begun : n, i % n);
+        rc = store_batch(&ring[i % n], s, e);
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (i < begun && !worker_pool_cancel(&ring[i].task))
+            worker_pool_wait(&ring[i].task);
+        if (i > 0)
+            packer_deinit(&more[i]);
+    }
+    return rc;
+}
+
+int outputs_write(struct outputs *o, struct store *s, enum job_scouting pool, struct err *e)
 {
     ASSERT(o->n_batches == 0 && o->n_sealed == 0);
     for (size_t i = 0; i < o->n; i++)
         place_row(o, i);
     order_rows(o);
+    if (pool == SCOUT_IF_FREE && o->bytes.n < POOL_STEP_BYTES_MIN)
+        pool = SCOUT_NEVER;
 
     int rc = number_batches(o, s, e);
-    for (size_t i = 0; i < o->n_batches && rc == 0; i++)
-        rc = write_batch(o, &o->batches[i], s, e);
+    if (rc == 0)
+        rc = write_batches(o, s, pool, e);
     DEBUG_ASSERT(outputs_are_sound(o));
     return rc;
 }

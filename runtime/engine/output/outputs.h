@@ -7,6 +7,7 @@
 #include "runtime/engine/output/batch_packer.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/store.h"
+#include "runtime/engine/worker_pool.h"
 
 // What a topic gets from the job, besides plain events.
 enum output_kind {
@@ -41,12 +42,13 @@ struct output_row {
     int64_t time;
     size_t pos; // where key, value, headers and cause start in outputs.bytes
     uint32_t key_n, headers_n, cause_n;
+    uint32_t spread; // its partition is this number modulo the topic's partitions
     size_t value_n;
 };
 
 struct output_batch {
     size_t first, end;          // where its rows are listed in outputs.order
-    size_t pos;                 // where its bytes start in outputs.packed
+    size_t pos, room;           // where its bytes start in outputs.packed, and the most they take
     struct outbox_batch stored; // without places, and with only the length of its bytes
 };
 
@@ -100,6 +102,15 @@ struct output_new {
     int64_t offset;
 };
 int outputs_add(struct outputs *o, const struct output_new *row, struct err *e) LEAT_CHECKED;
+// A row that is encoded, and whose `dest` and `pos` are not set yet.
+struct output_encoded {
+    struct output_row row;
+    size_t size; // what counts against the topic's limit
+};
+// These two are the halves of outputs_add. The first appends to `b`, and may run on any thread.
+void outputs_encode(const struct output_new *row, struct buf *b, struct output_encoded *out);
+int outputs_add_encoded(struct outputs *o, int dest, const struct output_encoded *x,
+                        const uint8_t *bytes, struct err *e) LEAT_CHECKED;
 // Adds what outputs_row gave in an earlier step, unless the job no longer has its topic.
 void outputs_add_again(struct outputs *o, const struct outbox_row *row);
 // A row as it is before it is written. Its `partition` is that of the record which caused it.
@@ -117,7 +128,7 @@ int outputs_sift(struct outputs *o,
 void outputs_begin(struct outputs *o);
 // Writes the rows to the store's outbox at the end of a step, and fixes their partitions and
 // batches. outputs_committed or outputs_aborted must follow.
-int outputs_write(struct outputs *o, struct store *s, struct err *e) LEAT_CHECKED;
+int outputs_write(struct outputs *o, struct store *s, enum job_scouting pool, struct err *e) LEAT_CHECKED;
 void outputs_committed(struct outputs *o);
 // Drops the written rows from memory, so that the same step can add and write more.
 void outputs_spilled(struct outputs *o);

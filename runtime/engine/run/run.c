@@ -25,7 +25,6 @@
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/engine/run/unseen_fields.h"
-#include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_views.h"
 
@@ -277,9 +276,7 @@ int run_savepoint(struct run *r, struct err *e)
     return rc;
 }
 
-// A reader compiled against another field plan (the second side of a merge, or after a new value)
-// gets the same value with its own slots.
-static void look_again(struct event *copy, const struct event *ev, const struct fieldplan *fields)
+void run_look_again(struct event *copy, const struct event *ev, const struct fieldplan *fields)
 {
     *copy = *ev;
     view_of(&copy->view, fields, ev->view.root, ev->view.arena);
@@ -308,7 +305,7 @@ static int deliver_observed(struct run *r, struct run_route *to, struct event *e
     return rc;
 }
 
-static int deliver(struct run *r, struct run_route *to, struct event *ev, struct err *e)
+int run_along(struct run *r, struct run_route *to, struct event *ev, struct err *e)
 {
     struct event copy;
     int rc;
@@ -325,7 +322,7 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
     if (ev->view.plan != to->fields) {
         if (ev->view.arena == NULL)
             ev->view.arena = r->arena;
-        look_again(&copy, ev, to->fields);
+        run_look_again(&copy, ev, to->fields);
         ev = &copy;
     }
     to->records++;
@@ -353,10 +350,10 @@ static int deliver_all(struct run *r, int node, enum plan_port port, struct even
                                  .fields = ev->view.plan,
                                  .input = INPUT_SELF,
                                  .writes = r->plan->nodes[node].writes_rows};
-        return deliver(r, &self, ev, e);
+        return run_along(r, &self, ev, e);
     }
     for (int i = 0; i < to->n; i++) {
-        int rc = deliver(r, &to->routes[i], ev, e);
+        int rc = run_along(r, &to->routes[i], ev, e);
         if (rc != 0)
             return rc;
     }
@@ -371,10 +368,11 @@ int run_reenter(struct run *r, struct plan_input from, struct event *ev, struct 
 // Inside the record: deliver, and in careful mode write what it dirtied while it can be blamed.
 static int attempt(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e)
 {
+    const struct start_result *ahead = r->ahead;
+    bool flush = r->careful && !r->nested;
     int rc = 0;
 
-    bool flush = r->careful && !r->nested;
-
+    r->ahead = NULL;
     if (r->tracer != NULL)
         tracer_begin(r->tracer);
     if (r->refusal != 0 && !r->is_trial)
@@ -384,7 +382,8 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
     if (rc == 0 && r->old_rows != NULL && r->old_rows[node] != NULL)
         rc = run_old_row(r, node, ev, e);
     if (rc == 0)
-        rc = deliver_all(r, node, port, ev, e);
+        rc = ahead != NULL && start_result_is_usable(r, ahead) ? start_result_apply(r, ahead, e)
+ : deliver_all(r, node, port, ev, e);
     if (rc == 0 && r->n_followers > 0 && port != OUT_SELF)
         rc = run_rows(r, node, ev, e);
     if (rc == 0 && r->tracer != NULL)
@@ -489,6 +488,10 @@ int operator_emit(struct operator *o, enum plan_port port, struct event *ev, str
 
     if (r->closing)
         return enter_born(o, port, ev, e);
+    if (r->worker != NULL) {
+        start_worker_emit(r->worker, port, ev);
+        return 0;
+    }
     return deliver_all(r, (int)(o->node - r->plan->nodes), port, ev, e);
 }
 
@@ -625,47 +628,6 @@ void run_where(const struct run *r, char *out, size_t n)
 
 // --- what operators ask for ---
 
-static const struct value *take_known(struct early_exprs_known *known)
-{
-    *known = (struct early_exprs_known){known->exprs + 1, known->values + 1, known->n - 1};
-    return known->values - 1;
-}
-
-int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
-                  struct value *out, struct err *e)
-{
-    struct expr_env env = {.event = ev, .now = o->run->now, .arena = o->run->arena};
-    struct early_exprs_known *known = &o->run->known;
-
-    if (known->n > 0 && known->exprs[0] == x) {
-        *out = *take_known(known);
-        return 0;
-    }
-    if (o->run->probe != 0)
-        return tracer_eval(o->run->tracer, x, &env, out, e);
-    if (x->compiled != NULL)
-        return expr_eval(x->compiled, &env, out, e);
-    return plan_expr_eval(x, &env, o->run->store->tables, out, e);
-}
-
-int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_call *out,
-                  struct err *e)
-{
-    struct early_exprs_known *known = &o->run->known;
-
-    *out = (struct fn_call){
-        .precomputed = known->n > 0 && known->exprs[0]->fn == f ? take_known(known) : NULL,
-        .event = ev,
-        .now = o->run->now,
-        .arena = o->run->arena,
-        .tables = o->run->store->tables,
-        .keyed = out->keyed,
-        .entity = out->entity,
-        .upgrade_from = out->upgrade_from,
-        .seed = bytes_hash(ev->topic, (uint64_t)ev->partition << 48 ^ (uint64_t)ev->offset)};
-    return o->run->probe & PROBE_NO_LUA ? LEAT_EBUDGET : fn_call(f, out, e);
-}
-
 struct arena *run_arena(struct run *r)
 {
     return r->arena;
@@ -709,39 +671,6 @@ bool run_lists(const struct run *r)
 bool run_is_careful(const struct run *r)
 {
     return r->careful;
-}
-
-int run_output(struct run *r, const struct plan_node *to, struct event *ev, struct value key,
-               struct bytes value, const struct header *headers, size_t n_headers, struct err *e)
-{
-    struct buf b = BUF_EMPTY;
-    struct output_new row = {.dest = r->dest_of[to - r->plan->nodes],
-                             .value = value,
-                             .headers = headers,
-                             .n_headers = n_headers,
-                             .time = ev->time,
-                             .topic = ev->topic,
-                             .partition = ev->partition,
-                             .offset = ev->offset};
-    int rc = 0;
-
-    if (pending_log_drops(r, to))
-        return 0;
-    if (r->out.n - r->out_start.n >= RECORD_OUTPUTS_MAX)
-        return err_set(e, LEAT_EBUDGET, "one record produces more than %d outputs",
-                       RECORD_OUTPUTS_MAX);
-    if (key.type == VALUE_TEXT || key.type == VALUE_BYTES) {
-        row.key = key.s.p != NULL ? key.s : BYTES_LIT("");
-    } else if (!value_is_nil(&key)) {
-        rc = value_key_bytes(&key, &b, e);
-        row.key = buf_bytes(&b);
-    }
-    if (rc == 0 && r->tracer != NULL)
-        tracer_output(r->tracer, to, ev, row.key);
-    if (rc == 0)
-        rc = outputs_add(&r->out, &row, e);
-    buf_deinit(&b);
-    return rc;
 }
 
 int run_number_load(struct run *r, struct run_number *x, struct err *e)

@@ -5,8 +5,8 @@
 #ifndef LEAT_ENGINE_RUN_RUN_H
 #define LEAT_ENGINE_RUN_RUN_H
 
-#include "runtime/engine/input/early_exprs.h"
 #include "runtime/engine/run/operator_stats.h"
+#include "runtime/engine/run/stateless_start.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/output/outputs.h"
 #include "runtime/engine/dlq/overrun.h"
@@ -136,7 +136,9 @@ struct run {
     struct legacy_keys **former_keys; // by node, each loaded when it is first needed; or NULL
 
     struct arena *arena;      // memory of the record being processed
-    struct early_exprs_known known; // what the scout has evaluated of that record
+    const struct start_result *ahead; // what a worker has made of that record, or NULL
+    struct start_arguments known;     // what it has evaluated for the running operator
+    struct start_worker *worker;      // set in a worker's run, which has only a plan and an arena
     int64_t now;              // the step's clock
     bool careful;             // flush after each record
     bool sp;                  // a savepoint is open
@@ -236,6 +238,15 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev,
 // Passes an event to the readers of a port, as a part of the record that is running.
 int run_reenter(struct run *r, struct plan_input from, struct event *ev,
                 struct err *e) LEAT_CHECKED;
+
+// Passes an event along one route, as a part of the record that is running.
+int run_along(struct run *r, struct run_route *to, struct event *ev, struct err *e) LEAT_CHECKED;
+// Copies an event for a reader that is compiled against another field plan (the second side of a
+// merge, or after a new value). It gets the same value with its own slots.
+void run_look_again(struct event *copy, const struct event *ev, const struct fieldplan *fields);
+// Like run_output, for a record that outputs_encode has encoded.
+int run_output_encoded(struct run *r, const struct plan_node *to, const struct output_encoded *x,
+                       const uint8_t *bytes, struct err *e) LEAT_CHECKED;
 
 // Changelog sources (run_changelog_retractions.c). What their records have led to is settled when
 // they have gone all their ways.

@@ -14,6 +14,8 @@ set(need_test_build job_consuming.py state_log.py)
 leat_outside_tests(external ${scripts} failover_guide.py probes.py damaged_copies.py)
 set(shell ENV STATE_LOG_SHELL=$<TARGET_FILE:state_log_shell>)
 leat_outside_tests(external ${need_test_build} WITH ${shell} TIER optimised sanitizers)
+leat_outside_test(external_job_consuming@pool job_consuming.py TIER campaigns
+                  ENV LEAT_SCOUT=always LEAT_WORKERS=4)
 leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka} ${shell})
 leat_outside_test(external_automatic_versions automatic_versions.py TIER optimised)
 leat_outside_tests(external lease.py rollouts.py search_index.py shard_switch.py)

@@ -134,6 +134,28 @@ def aborted_records_last(r: Rig) -> None:
 
 
 @among(SHARED)
+def decoded_ahead(r: Rig) -> None:
+    """Workers decode a backlog, which has an aborted transaction in it and ends at an open one.
+    A failed commit makes the job go back behind the batches that they have."""
+    r.create()
+    for n in range(0, 2000, 100):
+        r.send(range(n, n + 100))
+        if n == 500:
+            with r.transaction(range(9000, 9100), commit=False):
+                pass
+    r.env.update(LEAT_SCOUT="always", LEAT_WORKERS="4", LEAT_FAIL="before_commit=eio@2")
+    with r.transaction(range(2000, 2100)):
+        r.send(range(2100, 2200))
+        r.prepare(job_with().replace("version = 1", "version = 1, commit = { records = 300 }"))
+        r.server.start()
+        r.expect(range(2000))
+    r.expect(range(2200))
+    until("the workers have decoded the records", lambda: int(re.findall(
+        r'^leat_job_second_core_records_total\S* (\d+)', r.server.get("/metrics").body,
+        re.M)[0]) >= 2200, WAIT_S)
+
+
+@among(SHARED)
 def open_transaction(r: Rig) -> None:
     """An open transaction blocks only its own partition, and the job's status names that
     partition."""

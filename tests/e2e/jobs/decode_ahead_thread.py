@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a job's results are the same with and without the decode-ahead thread.
+"""Tests that a job's results are the same with and without the pool of workers.
 
 Topics are filled with seeded random records, many of them unusual or invalid. Jobs then run on
-copies of that data directory: without the thread, with it, and always waiting for it. Their
-databases and outputs must be identical, including the error messages of failed records.
+copies of that data directory: without the pool, beside four workers, and always waiting for them.
+Their databases, outputs and operators' counts must be identical, and so must the error messages of
+failed records.
 """
 import json
 import os
@@ -62,6 +63,12 @@ JSON_JOBS = {
         :map(function(r) return { site = r.site, n = r.n + 1, price = r.price } end)
         :where "n ~= 9" :by(function(r) return r.site end)
         :select { "site", "n", "price" } :to "mapped.out" """,
+    "tree": """local input = from "in" { time = "at" }
+        local low, rest = input:split "n < 3"
+        low :to("tree.low", { key = "site", headers = { n = "n" } })
+        rest :set { seen = "$now > 0" } :to "tree.rest"
+        input :by "site" :dedupe { by = "price * n", within = "1s" } :to "tree.first"
+        input :select { "more", "n" } :to("tree.low", { format = "msgpack" }) """,
     "lua": """local input = from "in" { time = function(r) return r.at end }
         input :map(function(r) return { site = r.site, n = r.n + 1 } end) :to "lua.out"
         input :where "n > 2" :to "lua.many" """,
@@ -110,7 +117,7 @@ class Case(unittest.TestCase):
         data = self.folder / "data"
         shutil.rmtree(data, ignore_errors=True)
         shutil.copytree(self.template, data)
-        env = {"LEAT_SCOUT": scout} | ({"LEAT_FAIL": fail} if fail else {})
+        env = {"LEAT_SCOUT": scout, "LEAT_WORKERS": "4"} | ({"LEAT_FAIL": fail} if fail else {})
         return Server(*self.files, *args, data=str(data), env=env)
 
     def outcome(self, scout: str, *args: str,
@@ -120,10 +127,13 @@ class Case(unittest.TestCase):
             for job in self.jobs:
                 server.wait_job(job.name, lambda j: j["records_in"] >= self.committed)
                 server.settled(job.name)
-            scouted = re.findall(r'^leat_job_second_core_records_total\{job="(\w+)"\} (\d+)',
-                                 server.get("/metrics").body, re.M)
+            metrics = server.get("/metrics").body
+        scouted = re.findall(r'^leat_job_second_core_records_total\{job="(\w+)"\} (\d+)',
+                             metrics, re.M)
         made = {f"{job.name}: {name}": rows for job in self.jobs for name, rows in
                 (tables(job, server.data, job.name) | topics(job, server.data)).items()}
+        made["counts"] = sorted(re.findall(r"^leat_operator_records.*", metrics, re.M))
+        self.assertTrue(made["counts"])
         return made, {name: int(n) for name, n in scouted}
 
     def same_in_all_ways(self, committed: int) -> tuple[dict[str, list[str]], dict[str, int]]:
@@ -164,7 +174,7 @@ class Json(Case):
     def test_the_same_rows_records_and_errors(self) -> None:
         self.fill(JSON_JOBS, 3, self.send)
         made, scouted = self.same_in_all_ways(RECORDS)
-        # A job that computes its event time in Lua never uses the decode-ahead thread.
+        # A job that computes its event time in Lua has no record decoded ahead.
         self.assertEqual(scouted.pop("lua"), 0)
         # The share depends on the seed's batches and bad records: 24 to 60 % in 13 seeds.
         self.assertGreater(min(scouted.values()), RECORDS // (3 if SEED == 1 else 10))
@@ -175,8 +185,41 @@ class Json(Case):
         mapped = "mapped: topic mapped.out/0"
         self.assertIn('"price":0.12345678901234567', "".join(made[mapped]))
         self.assertEqual(self.outcome("", fail="plain")[0][mapped], made[mapped])
-        self.assertNotEqual(self.outcome("always", fail="early_map_ignored")[0][mapped],
-                            made[mapped])
+        dropped = self.outcome("always", fail="pool_drops_failures")[0]
+        self.assertNotEqual(dropped[mapped], made[mapped])
+        self.assertLess(len(dropped["chosen: table _leat_parked"]),
+                        len(made["chosen: table _leat_parked"]))
+
+
+class Workers(Case):
+    def send(self, server: Server) -> None:
+        with server.connect() as c:
+            for at in range(0, self.committed, 20):
+                records = [(b"k", json.dumps({"n": n}).encode()) for n in range(at, at + 20)]
+                data = batch(records, timestamp=T0 + at)
+                self.assertEqual(c.produce("in", at // 20 % self.partitions, data)[0], 0)
+
+    def fill_with(self, records: int, partitions: int) -> None:
+        self.committed, self.partitions = records, partitions
+        job = 'from "in" :select { twice = "n * 2" } :to "out"'
+        self.fill({"a": job, "b": job.replace('"out"', '"other"')}, partitions, self.send)
+
+    def workers_after_all_records(self) -> int:
+        with self.server("") as server:
+            for job in self.jobs:
+                server.wait_job(job.name, lambda j: j["records_in"] == self.committed)
+            threads = Path(f"/proc/{server.process.pid}/task").glob("*/comm")
+            return sum(name.read_text() == "pool\n" for name in threads)
+
+    @needs_test_build
+    def test_many_partitions_are_decoded_ahead(self) -> None:
+        self.fill_with(RECORDS, 75)
+        self.assertEqual(self.same_in_all_ways(RECORDS)[1], {"a": RECORDS, "b": RECORDS})
+
+    @needs_test_build
+    def test_a_job_without_a_backlog_starts_no_worker(self) -> None:
+        self.fill_with(40, 1)
+        self.assertEqual(self.workers_after_all_records(), 0)
 
 
 class Avro(Case):

@@ -10,6 +10,8 @@ leat_outside_test(laws_receivers ${laws} --only receivers --seed 1 --jobs 60 TIE
 leat_outside_test(laws_receivers@soak ${laws} --only receivers --seed {seed} --jobs 1000 TIER soak)
 leat_outside_test(laws_tables ${laws} --only tables --seed 1 --jobs 50 TIER optimised)
 leat_outside_test(laws_tables@soak ${laws} --only tables --seed {seed} --jobs 1000 TIER soak)
+leat_outside_test(laws_workers ${laws} --only workers --seed 1 --jobs 50 TIER optimised)
+leat_outside_test(laws_workers@soak ${laws} --only workers --seed {seed} --jobs 1000 TIER soak)
 leat_outside_test(laws_search ${laws} --only search --seed 1 --jobs 20 TIER optimised)
 leat_outside_test(laws_search@soak ${laws} --only search --seed {seed} --jobs 1000 TIER soak)
 leat_outside_test(laws@soak ${laws} --seed {seed} --jobs 500 TIER soak)

@@ -21,11 +21,13 @@ import run_check_random_jobs
 import search_runs
 import shrink_failing_job
 import table_runs
+import worker_runs
 from list_job_language_features import Language
 from property_test_leat_runner import Engine
 
 BATCH = 25  # jobs per process
 EXEMPT_MAX = 0.2
+MODES = {"edits": edited_runs, "workers": worker_runs}  # these have their own judge and Totals
 
 
 class Totals:
@@ -116,16 +118,17 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
-    p.add_argument("--only", choices=["edits", "parked", "receivers", "search", "tables"],
+    p.add_argument("--only",
+                   choices=["edits", "parked", "receivers", "search", "tables", "workers"],
                    help="edit the jobs while they run (law 6), only do so over parked records, "
                         "compare receivers (law 4), compare search indexes with fresh ones, "
-                        "or compare buffered writes with plain ones")
+                        "compare buffered writes with plain ones, or compare pools of workers")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
 
 def _judge(args):
-    return edited_runs.judge if args.only == "edits" else run_check_random_jobs.judge
+    return MODES.get(args.only, run_check_random_jobs).judge
 
 
 def _report_failures(args, engine, totals, verdict):
@@ -140,7 +143,7 @@ def _report_failures(args, engine, totals, verdict):
 
 def _check(args, language, pairs, batches):
     """Checks batches of seeds in this process, and returns their Totals."""
-    totals = edited_runs.Totals() if args.only == "edits" else Totals(language, pairs)
+    totals = MODES[args.only].Totals() if args.only in MODES else Totals(language, pairs)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         engine = Engine(os.path.abspath(args.leat), directory)
         for done, seeds in enumerate(batches, 1):

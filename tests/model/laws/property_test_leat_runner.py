@@ -294,10 +294,10 @@ class Engine:
         (self._file(0) / "job.lua").write_text(PROBE.replace("t:send", "t:raw_records"))
         self.has_raw_records = self._call("test", 1)[0] == 0
 
-    def with_decode_ahead(self):
-        """Returns a copy whose jobs always wait for the decode-ahead thread."""
+    def with_workers(self, count):
+        """Returns a copy whose jobs leave all they can to a pool of this size; 0: to no pool."""
         engine = copy.copy(self)
-        engine.env = {"LEAT_SCOUT": "always"}
+        engine.env = {"LEAT_SCOUT": "always" if count else "never", "LEAT_WORKERS": str(count)}
         return engine
 
     def with_shards(self, count):

@@ -77,7 +77,7 @@ def _compare_pipelined(engine, verdicts):
     """Runs some backlogs in short steps, with and without the fast paths. With them the records are
     decoded ahead and the commits pipelined; for every other job each of those commits fails."""
     short = engine.with_switch("lazy_pipeline")
-    ahead = short.with_decode_ahead()
+    ahead = short.with_workers(4)
     for i, fast in enumerate((ahead, ahead.with_switch("before_sealed_commit=drop"))):
         chosen = [v for v in verdicts if "backlog" in v.runs and v.job.recipe.seed % 4 == i]
         runs = [_only(v.runs["backlog"], "backlog") for v in chosen]

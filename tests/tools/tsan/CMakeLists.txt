@@ -56,7 +56,7 @@ tsan_unit(replication replica)
 tsan_unit(shipper shipper)
 tsan_unit(cluster peer_channel raft_thread)
 
-tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always)
+tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always LEAT_WORKERS=4)
 tsan_outside(e2e/broker/compaction.py -k a_table_is_rebuilt -k of_each_codec)
 tsan_outside(e2e/jobs/decode_ahead_thread.py Json Avro)
 tsan_outside(e2e/jobs/rebuild_switchover.py -k differing_outputs -k a_hold_lasts)

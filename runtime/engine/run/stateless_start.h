@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Speculative execution of a plan's stateless start: the operators after a source whose results
+// depend on the record alone (operator_type.is_parallel), up to and including a `to`.
+//
+// A worker of the pool has instances of those operators, in a run of its own. It passes a record
+// through them, depth first as the job would, and lists the effects in their order:
+//
+//   an output     the encoded record of a `to`
+//   a handover    an event for an operator that the job must run, with the values of its arguments
+//
+// When the record's turn comes, the job applies that list instead of running the start.
+//
+// Invariants:
+//   1. A worker reads only the plan and the record, and changes nothing that the job owns.
+//   2. A worker reports no error. An operator that fails there, or whose Lua function needs more
+//      than the record (fn_ops.copy_pure), gets a handover, and so the job meets the error itself.
+//   3. The job applies a list inside run_enter, so a later failure undoes it like any other work.
+//   4. The job may ignore a list. It does whenever something must see each operator's input: a
+//      tracer, the profiler, or the search for misspelt fields.
+//   5. The start is a tree whose operators emit once at most, so a record takes each route once.
+#ifndef LEAT_ENGINE_RUN_STATELESS_START_H
+#define LEAT_ENGINE_RUN_STATELESS_START_H
+
+#include "runtime/engine/operator.h"
+
+struct output_new;
+struct start_effect;
+struct start_worker;
+struct stateless_start;
+
+// What a worker has made of one record.
+struct start_result {
+    const struct stateless_start *start; // NULL: there is no result
+    uint64_t routes;                     // a bit for each route whose operator the worker has run
+    struct start_effect *first;
+};
+
+// The values of an operator's arguments that it has not asked for yet.
+struct start_arguments {
+    const struct operator_argument *of;
+    const struct value *values;
+    int n;
+};
+
+// --- on the job's thread ---
+
+// Returns the start after a source node, or NULL if a worker could do nothing there.
+struct stateless_start *stateless_start_new(struct run *r, int source);
+void stateless_start_free(struct stateless_start *s); // accepts NULL
+// Creates the operators of one worker. Results point into them, so free them last.
+struct start_worker *start_worker_new(const struct stateless_start *s);
+void start_worker_free(struct start_worker *w); // accepts NULL
+// Tests whether the job may apply the result now (invariant 4).
+bool start_result_is_usable(const struct run *r, const struct start_result *x);
+// Has the effects of passing the record to the readers of its source. Call it once at most.
+int start_result_apply(struct run *r, const struct start_result *x, struct err *e) LEAT_CHECKED;
+
+// --- on a worker ---
+
+// Runs a record through the start. The result is in the arena of the event's view.
+struct start_result start_worker_run(struct start_worker *w, struct event *ev);
+// These stand in for operator_emit, fn_call and outputs_add in the worker's run.
+void start_worker_emit(struct start_worker *w, enum plan_port port, struct event *ev);
+int start_worker_call(struct start_worker *w, const struct fn *f, struct fn_call *c) LEAT_CHECKED;
+void start_worker_output(struct start_worker *w, const struct output_new *row);
+
+#endif
