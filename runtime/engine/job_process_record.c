@@ -36,8 +36,10 @@ static int park_source(struct job *j, struct input_part *p, int class, const cha
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
     struct plan_input entry = {j->in.sources[p->source].node, OUT_MAIN};
     bool is_amended = j->parking.keep.method > KEEP_AFTER_TRIAL;
-    int rc;
+    int rc = input_complete_event(&j->in, p, e);
 
+    if (rc != 0)
+        return rc;
     flight_set(j->suspect.flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
     j->suspect.flight->alone = j->suspect.alone;
     rc = job_probe_source(j, p, j->parking.keep.method == KEEP_UNSEEN ? LEAT_ECRASH : class, e);
@@ -84,19 +86,33 @@ static void check_fields(struct job *j, struct input_part *p)
                                  &p->event);
 }
 
+// Returns what a worker has made of the head, if the job can apply that now, or NULL.
+static const struct start_result *usable_result(const struct job *j, const struct input_part *p)
+{
+    const struct decoded_entry *n = p->scouted.note;
+
+    return n != NULL && start_result_is_usable(&j->run, &n->result) ? &n->result : NULL;
+}
+
 static int enter_source(struct job *j, struct input_part *p, struct err *e)
 {
     int node = j->in.sources[p->source].node;
     struct flight *flight = j->suspect.flight;
+    bool checks_fields = j->run.unseen != NULL && j->run.unseen->n_at_sources > 0;
+    bool may_keep = job_may_keep_records(j);
+    const struct start_result *ahead = usable_result(j, p);
     struct err why; // not zero-initialized, which would cost 512 bytes per record
     int rc;
 
+    if ((ahead == NULL || checks_fields || may_keep || run_reads_source_events(&j->run)) &&
+        (rc = input_complete_event(&j->in, p, e)) != 0)
+        return rc;
     err_clear(&why);
     j->run.guilty = &j->plan->nodes[node];
     j->run.source = &j->in.sources[p->source].wm;
-    if (j->run.unseen != NULL && j->run.unseen->n_at_sources > 0)
+    if (checks_fields)
         check_fields(j, p);
-    if (job_may_keep_records(j) && (rc = job_keep_source(j, p, e)) != 0)
+    if (may_keep && (rc = job_keep_source(j, p, e)) != 0)
         return rc;
     rc = p->class;
     if (rc == 0) {
@@ -104,7 +120,7 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
 
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
-        j->run.ahead = p->scouted.note != NULL ? &p->scouted.note->result : NULL;
+        j->run.ahead = may_keep ? usable_result(j, p) : ahead;
         j->run.expected = run_time_expect(j->time, node, p->slot, p->event.time);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.expected = WATERMARK_NONE;
@@ -126,8 +142,10 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
 static int enter_among_parked(struct job *j, struct input_part *p, struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
-    int rc = job_source_enters(j, p, e);
+    int rc = input_complete_event(&j->in, p, e);
 
+    if (rc == 0)
+        rc = job_source_enters(j, p, e);
     if (rc == 0)
         rc = enter_source(j, p, e);
     return rc == 0 ? parking_release(&j->parking, &again, e) : rc;

@@ -115,7 +115,7 @@ int worker_pool_submit(struct pool_task *t, bool is_urgent)
            (workers.n_threads <= workers.n_tasks || workers.is_forced)) {
         pthread_t *id = &workers.threads[workers.n_threads];
 
-        code = thread_start(id, "pool", pool_worker_main, id);
+        code = thread_start(id, "job-worker", pool_worker_main, id);
         workers.n_threads += code == 0;
     }
     if (workers.n_threads > 0) {

@@ -74,21 +74,39 @@ bool batch_builder_place(struct batch_builder *b, int64_t offset, int32_t leader
     return true;
 }
 
-static size_t size_bytes(struct bytes s)
+// Most numbers of a record take one or two bytes, which need no call.
+static inline size_t size_z64(int64_t v)
 {
-    return varint_size_z64(bytes_is_null(s) ? -1 : (int64_t)s.n) + s.n;
+    return v >= -64 && v < 64 ? 1 : v >= 0 && v < 8192 ? 2 : varint_size_z64(v);
 }
 
-static void put_z64(struct buf *b, int64_t v)
+static inline uint8_t *write_z64(uint8_t *p, int64_t v)
 {
-    buf_reserve(b, VARINT64_MAX);
-    b->n += varint_put_z64(b->p + b->n, v);
+    if (v < 0 || v >= 8192)
+        return p + varint_put_z64(p, v);
+    p[0] = (uint8_t)(v << 1 | (v >= 64) << 7);
+    p[1] = (uint8_t)(v >> 6);
+    return p + 1 + (v >= 64);
+}
+
+// Needs room for VARINT64_MAX more bytes, as write_z64 does.
+static inline uint8_t *write_bytes(uint8_t *p, struct bytes s)
+{
+    p = write_z64(p, bytes_is_null(s) ? -1 : (int64_t)s.n);
+    if (s.n > 0)
+        memcpy(p, s.p, s.n);
+    return p + s.n;
+}
+
+static size_t size_bytes(struct bytes s)
+{
+    return size_z64(bytes_is_null(s) ? -1 : (int64_t)s.n) + s.n;
 }
 
 static void put_bytes(struct buf *b, struct bytes s)
 {
-    put_z64(b, bytes_is_null(s) ? -1 : (int64_t)s.n);
-    buf_append_bytes(b, s);
+    buf_reserve(b, VARINT64_MAX + s.n);
+    b->n = (size_t)(write_bytes(b->p + b->n, s) - b->p);
 }
 
 // Everything of a record up to its headers, whose encoded size is known.
@@ -97,17 +115,16 @@ static inline void put_fields(struct batch_builder *b, const struct batch_record
 {
     int64_t time_delta = (int64_t)((uint64_t)r->timestamp - (uint64_t)b->h.base_timestamp);
     int64_t offset_delta = r->offset - b->h.base_offset;
-    size_t size = 1 + varint_size_z64(time_delta) + varint_size_z64(offset_delta) +
-                  size_bytes(r->key) + size_bytes(r->value) + varint_size_z64(r->n_headers) +
-                  headers_bytes;
+    size_t size = 1 + size_z64(time_delta) + size_z64(offset_delta) + size_bytes(r->key) +
+                  size_bytes(r->value) + size_z64(r->n_headers) + headers_bytes;
 
-    put_z64(&b->buf, (int64_t)size);
-    buf_append_byte(&b->buf, 0);
-    put_z64(&b->buf, time_delta);
-    put_z64(&b->buf, offset_delta);
-    put_bytes(&b->buf, r->key);
-    put_bytes(&b->buf, r->value);
-    put_z64(&b->buf, r->n_headers);
+    buf_reserve(&b->buf, size + 2 * VARINT64_MAX);
+
+    uint8_t *p = write_z64(b->buf.p + b->buf.n, (int64_t)size);
+    *p++ = 0;
+    p = write_z64(write_z64(p, time_delta), offset_delta);
+    p = write_bytes(write_bytes(p, r->key), r->value);
+    b->buf.n = (size_t)(write_z64(p, r->n_headers) - b->buf.p);
     b->h.n_records++;
 }
 

@@ -7,6 +7,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/input/input.h"
+#include "runtime/engine/run/run.h"
 #include "runtime/expr/expr.h"
 
 _Static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_WORKERS_MAX, "each worker has a crash marker");
@@ -31,7 +32,7 @@ enum {
 
 struct decode_ahead {
     enum job_scouting how;
-    const char *job;
+    const struct run *run; // only the job's thread reads it
     const struct input_source *inputs;
     struct stateless_start **starts; // by source; NULL where there is none
     int n_sources;
@@ -49,7 +50,7 @@ static void decode_prefetch(struct pool_task *t, int worker)
 {
     struct input_prefetch *l = container_of(t, struct input_prefetch, task);
     struct decode_ahead *s = l->owner;
-    const struct decode_ahead_source *source = &s->sources[worker * s->n_sources + l->source];
+    struct decode_ahead_source *source = &s->sources[worker * s->n_sources + l->source];
     struct flight_worker *marker = &s->page->workers[worker];
     size_t block = (size_t)(l->arena.end - l->arena.at);
 
@@ -90,7 +91,7 @@ struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_
 
     struct decode_ahead *s = heap_alloc(sizeof *s);
     *s = (struct decode_ahead){.how = how,
-                               .job = run_plan(run)->job,
+                               .run = run,
                                .inputs = sources,
                                .starts = heap_zalloc((size_t)n_sources * sizeof *s->starts + 1),
                                .n_sources = n_sources,
@@ -103,6 +104,17 @@ struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_
     }
     worker_pool_join();
     return s;
+}
+
+// A job with entities looks at the events of its sources outside of the plan.
+static bool may_omit_events(const struct decode_ahead *s, int source)
+{
+    const struct plan_source *p = s->inputs[source].plan;
+
+    for (int i = 0; i < s->n_sources; i++)
+        if (s->inputs[i].is_commands || s->inputs[i].is_events)
+            return false;
+    return s->starts[source] != NULL && !format_has_id(p->format) && p->key_schema.subject == NULL;
 }
 
 static void equip_workers(struct decode_ahead *s)
@@ -120,6 +132,7 @@ static void equip_workers(struct decode_ahead *s)
         to->input->schemas = i == 0 ? schemas_clone(s->inputs[i].schemas) : to[-1].input->schemas;
         to->decodes = decode_ahead_obstacle(s->inputs[i].plan) == NULL;
         to->start = s->starts[i] != NULL ? start_worker_new(s->starts[i]) : NULL;
+        to->may_omit_events = may_omit_events(s, i);
     }
 }
 
@@ -150,6 +163,7 @@ void decode_ahead_free(struct decode_ahead *s)
         if (k % s->n_sources == 0)
             schemas_free(s->sources[k].input->schemas);
         start_worker_free(s->sources[k].start);
+        arena_deinit(&s->sources[k].scratch);
         heap_free(s->sources[k].input);
     }
     for (int i = 0; i < s->n_sources; i++)
@@ -202,6 +216,7 @@ struct input_prefetch *decode_ahead_take(struct decode_ahead *s, size_t budget)
     l->task.run = decode_prefetch;
     l->later = NULL;
     l->owner = s;
+    l->needs_events = run_reads_source_events(s->run);
     l->batches.n = l->room = 0;
     atomic_store(&l->n_entries, 0);
     atomic_store(&l->stop, false);
@@ -222,9 +237,11 @@ void decode_ahead_offer(struct input_prefetch *l, size_t budget)
     int code = worker_pool_submit(&l->task, false);
     if (code == 0)
         return;
+
+    const char *job = s->run->plan->job;
     s->how = SCOUT_NEVER;
-    warn_about(CODE("operation-failed"), ((struct trace_subject){"engine", .job = s->job}),
-               "%s: running without a second core: cannot create a thread: %s", s->job,
+    warn_about(CODE("operation-failed"), ((struct trace_subject){"engine", .job = job}),
+               "%s: running without a second core: cannot create a thread: %s", job,
                strerror(code));
 }
 

@@ -8,6 +8,10 @@
 // plan's stateless start (run/stateless_start.h). It writes a decoded_entry for each batch and
 // record, which the job later uses instead of doing that work.
 //
+// Most of an event is of no use to a job that applies the start's result, and moving it between
+// cores costs as much as a cheap operator. So a worker leaves it out if it can be decoded again
+// without a schema registry. The job does that for a record that fails, or that it runs itself.
+//
 // The job's results cannot depend on the workers, which only precompute what the job would compute:
 //
 //   - A worker reads only the prefetch and the plan. The job checks whatever depends on the clock
@@ -62,7 +66,8 @@ struct decoded_entry {
             struct batch_record record;
             struct value time; // the value of the source's `time` expression
             struct start_result result;
-            struct event event;
+            int64_t event_time;
+            const struct event *event; // NULL if the worker has kept only the result
         };
     };
 };
@@ -72,6 +77,8 @@ struct decode_ahead_source {
     struct input_source *input; // a copy of the source, with this worker's own schema decoders
     bool decodes; // whether to decode values; false if the event time needs Lua or the clock
     struct start_worker *start; // NULL if the source has no stateless start
+    bool may_omit_events;
+    struct arena scratch; // the memory of a record that leaves only outputs; it stays in the cache
 };
 
 // Whole batches of one partition, fetched ahead of the job.
@@ -86,6 +93,7 @@ struct input_prefetch {
     int32_t partition;
     int64_t from, next; // the offset that was fetched from, and the next offset to fetch
     size_t room;        // the byte limit for decoded entries; decoding stops there
+    bool needs_events;  // the job would have to decode most events again
     atomic_bool stop;
 
     // Padding against false sharing: the worker writes the fields below.
@@ -125,6 +133,6 @@ void decode_ahead_trim(struct decode_ahead *s);
 
 // Decodes a prefetch until its end, the `room` limit, an error in a batch, or `stop`. Returns how
 // many bytes of its batches that has covered.
-size_t decode_ahead_batches(const struct decode_ahead_source *s, struct input_prefetch *l);
+size_t decode_ahead_batches(struct decode_ahead_source *s, struct input_prefetch *l);
 
 #endif

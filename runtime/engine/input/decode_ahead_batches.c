@@ -9,15 +9,19 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/schema/debezium/debezium.h"
 
-enum { PUBLISH_EVERY = 16 }; // decoded entries become visible to the job in groups of this size
+enum {
+    PUBLISH_EVERY = 16, // decoded entries become visible to the job in groups of this size
+    HANDOVER_STREAK = 16,
+};
 
 struct walk {
-    const struct decode_ahead_source *source;
+    struct decode_ahead_source *source;
     struct input_prefetch *prefetch;
     const struct decoded_entry **link; // the `next` pointer of the last entry in the list
     size_t n_entries;
     size_t covered; // the bytes of the batches that are decoded
-    int64_t near; // the event time of the last record
+    int64_t near;   // the event time of the last record
+    int handovers;  // the number of records that are still expected to have a handover
     struct err ignored;
 };
 
@@ -42,24 +46,52 @@ static bool entry_add(struct walk *w, struct decoded_entry *n)
            !atomic_load_explicit(&w->prefetch->stop, memory_order_relaxed);
 }
 
-static bool decode(struct walk *w, struct decoded_entry *n)
+static bool decode_into(struct walk *w, struct decoded_entry *n, struct event *ev, struct arena *a)
 {
     struct input_raw raw = {.record = &n->record,
                             .partition = w->prefetch->partition,
                             .now = INT64_MAX,
                             .near = w->near,
-                            .arena = &w->prefetch->arena,
+                            .arena = a,
                             .time = &n->time};
 
-    failpoint_value("decode", n->record.value);
     n->time.type = VALUE_MISSING;
-    if (input_decode(w->source->input, &raw, &n->event, &w->ignored) != 0)
+    if (input_decode(w->source->input, &raw, ev, &w->ignored) != 0)
         return false;
-    if (n->event.change != NULL && n->event.change->n_gaps > 0)
+    if (ev->change != NULL && ev->change->n_gaps > 0)
         return false; // the job completes the row from its state
-    w->near = n->event.time;
-    n->result = w->source->start != NULL ? start_worker_run(w->source->start, &n->event)
-                                         : (struct start_result){0};
+    n->event_time = w->near = ev->time;
+    n->result = w->source->start != NULL
+                    ? start_worker_run(w->source->start, ev, &w->prefetch->arena)
+                    : (struct start_result){0};
+    return true;
+}
+
+// An event that is handed over must outlive the scratch arena. Its record then runs once more, and
+// the following ones skip the first attempt until several in a row have had no handover.
+static bool decode(struct walk *w, struct decoded_entry *n)
+{
+    struct arena *kept = &w->prefetch->arena;
+    struct event omitted;
+
+    failpoint_value("decode", n->record.value);
+    if (!w->source->may_omit_events || w->prefetch->needs_events) {
+        struct event *ev = arena_alloc(kept, sizeof *ev);
+
+        n->event = ev;
+        return decode_into(w, n, ev, kept);
+    }
+    n->event = NULL;
+    if (w->handovers == 0) {
+        arena_reset(&w->source->scratch);
+        if (!decode_into(w, n, &omitted, &w->source->scratch))
+            return false;
+        if (!n->result.has_handover)
+            return true;
+    }
+    if (!decode_into(w, n, &omitted, kept))
+        return false;
+    w->handovers = n->result.has_handover ? HANDOVER_STREAK : w->handovers - (w->handovers > 0);
     return true;
 }
 
@@ -84,12 +116,12 @@ static bool walk_batch(struct walk *w, struct bytes batch)
         n->kind = w->source->decodes && decode(w, n) ? DECODED_EVENT : DECODED_RECORD;
         more = entry_add(w, n);
     }
-    w->covered += it.i < it.header.n_records ? batch.n * (size_t)it.i / (size_t)it.header.n_records
- : batch.n;
+    w->covered +=
+        it.i < it.header.n_records ? batch.n * (size_t)it.i / (size_t)it.header.n_records : batch.n;
     return more;
 }
 
-size_t decode_ahead_batches(const struct decode_ahead_source *s, struct input_prefetch *l)
+size_t decode_ahead_batches(struct decode_ahead_source *s, struct input_prefetch *l)
 {
     struct walk w = {.source = s, .prefetch = l, .link = &l->first, .near = DATETIME_NOWHERE};
     struct batch_header h;

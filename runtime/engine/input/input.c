@@ -551,6 +551,7 @@ static int decode_head(struct inputs *in, struct input_part *p, int64_t now, str
 
     err_clear(&e);
     arena_reset(&p->arena);
+    p->scouted.lacks_event = false;
     if (in->suspect->phase != FLIGHT_IDLE && suspect_is_guilty(in->suspect, FLIGHT_RECORD, id)) {
         p->class = crash_of(in, p, &e);
     } else if (input_take_event(in, p, &raw)) {

@@ -22,6 +22,9 @@ struct input_scouted {
     struct input_prefetch *ahead; // the first of those that follow it without a gap, or NULL
     const struct decoded_entry *const *link; // leads to the next note; NULL: no more are taken
     size_t n_taken, n_notes;              // notes of `load`: those taken, and those known of
+    const char *cached; // the end of what has been asked into this core's cache
+    bool lacks_event;   // the head's `event` has only its time, until input_complete_event
+    int64_t near;       // the input_raw.near with which that time was accepted
     const struct decoded_entry *note;        // the note with the event of `record`, or NULL
 };
 
@@ -277,6 +280,8 @@ void input_drop_loads(struct input_part *p);
 bool input_take_batch(struct input_part *p, struct bytes batch);
 bool input_take_record(struct input_part *p);
 bool input_take_event(struct inputs *in, struct input_part *p, const struct input_raw *raw);
+// Decodes the head's event if the worker has left it out.
+int input_complete_event(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
 // Returns how the job may use the pool with its present share of memory.
 enum job_scouting inputs_scouting(const struct inputs *in);
 

@@ -7,7 +7,7 @@
 
 #include "runtime/base/failpoint.h"
 
-enum { CACHE_LINE = 64, PREFETCH_FROM = 2048, PREFETCH_LINES = 8 };
+enum { CACHE_LINE = 64, CACHE_AHEAD_BYTES = 2048 };
 
 static bool is_before(const struct inputs *in, struct flight_id end)
 {
@@ -67,7 +67,8 @@ static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int
     l->source = p->source;
     l->partition = p->partition;
     l->from = l->next = from;
-    if (p->log->ops->fetch_ahead(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) != 0 ||
+    if (p->log->ops->fetch_ahead(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) !=
+            0 ||
         l->data.n == 0) {
         decode_ahead_drop(l);
         return NULL;
@@ -173,6 +174,17 @@ bool input_take_batch(struct input_part *p, struct bytes batch)
     return n != NULL;
 }
 
+// Prefetches the entries that follow, which are still in the cache of the core that wrote them.
+static void cache_entries(struct input_scouted *s, const char *entry)
+{
+    uintptr_t ahead = (uintptr_t)s->cached - (uintptr_t)entry;
+
+    for (ahead = ahead < 2 * CACHE_AHEAD_BYTES ? ahead : 0; ahead < CACHE_AHEAD_BYTES;
+         ahead += CACHE_LINE)
+        __builtin_prefetch(entry + ahead);
+    s->cached = entry + ahead;
+}
+
 bool input_take_record(struct input_part *p)
 {
     const struct decoded_entry *n =
@@ -182,9 +194,7 @@ bool input_take_record(struct input_part *p)
     if (n == NULL)
         return false;
     ASSERT(n->kind != DECODED_BATCH);
-    // Prefetch the following entries, which are still in the cache of the core that decoded them.
-    for (int i = 0; i < PREFETCH_LINES; i++)
-        __builtin_prefetch((const char *)n + PREFETCH_FROM + i * CACHE_LINE);
+    cache_entries(&p->scouted, (const char *)n);
     p->record = n->record;
     batch_iter_pass(&p->iter, &p->record);
     return true;
@@ -196,12 +206,37 @@ bool input_take_event(struct inputs *in, struct input_part *p, const struct inpu
 
     if (n == NULL)
         return false;
-    if (!input_time_holds(&in->sources[p->source], raw, &n->time, n->event.time)) {
+    if (!input_time_holds(&in->sources[p->source], raw, &n->time, n->event_time)) {
         p->scouted.note = NULL;
         return false;
     }
-    p->event = n->event;
+    p->scouted.lacks_event = n->event == NULL;
+    p->scouted.near = raw->near;
+    if (n->event != NULL) {
+        p->event = *n->event;
+    } else {
+        p->event.time = n->event_time;
+        p->event.change = NULL;
+        p->event.view.is_altered = false;
+    }
     p->event.view.arena = raw->arena;
     in->n_scouted++;
     return true;
+}
+
+int input_complete_event(struct inputs *in, struct input_part *p, struct err *e)
+{
+    struct input_raw raw = {.record = &p->record,
+                            .partition = p->partition,
+                            .now = INT64_MAX,
+                            .near = p->scouted.near,
+                            .arena = &p->arena};
+
+    if (!p->scouted.lacks_event)
+        return 0;
+    if (input_decode(&in->sources[p->source], &raw, &p->event, e) != 0) // it has been decoded once
+        return err_wrap(e, LEAT_ENOMEM, "offset %lld", (long long)p->record.offset);
+    ASSERT(p->event.time == p->time);
+    p->scouted.lacks_event = false;
+    return 0;
 }

@@ -42,10 +42,10 @@ static int event_time(const struct input_source *s, const struct input_raw *raw,
     rc = plan_expr_eval(&s->plan->time, &env, NULL, &v, e);
     unclear_time_watch(NULL);
     if (unclear.is_found) {
- const struct input_source *own = s->original != NULL ? s->original : s;
+        const struct input_source *own = s->original != NULL ? s->original : s;
 
         unclear_time_warn((struct unclear_time_warning *)&own->unclear_time, &unclear);
-}
+    }
     if (rc == 0 && raw->time != NULL)
         *raw->time = v;
     return rc == 0 ? event_time_of(&s->plan->time, &v, near_time(raw), &ev->time, e) : rc;

@@ -382,7 +382,7 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
     if (rc == 0 && r->old_rows != NULL && r->old_rows[node] != NULL)
         rc = run_old_row(r, node, ev, e);
     if (rc == 0)
-        rc = ahead != NULL && start_result_is_usable(r, ahead) ? start_result_apply(r, ahead, e)
+        rc = ahead != NULL ? start_result_apply(r, ahead, e)
  : deliver_all(r, node, port, ev, e);
     if (rc == 0 && r->n_followers > 0 && port != OUT_SELF)
         rc = run_rows(r, node, ev, e);

@@ -136,7 +136,7 @@ struct run {
     struct legacy_keys **former_keys; // by node, each loaded when it is first needed; or NULL
 
     struct arena *arena;      // memory of the record being processed
-    const struct start_result *ahead; // what a worker has made of that record, or NULL
+    const struct start_result *ahead; // a usable result of a worker for that record, or NULL
     struct start_arguments known;     // what it has evaluated for the running operator
     struct start_worker *worker;      // set in a worker's run, which has only a plan and an arena
     int64_t now;              // the step's clock

@@ -19,7 +19,7 @@ struct start_route {
     const struct plan_node *node;
     const struct operator_type *type;
     enum plan_port port;
-    int end;    // the number after the last route that is downstream of this one
+    int end;        // the number after the last route that is downstream of this one
     bool is_inside; // workers run the operator
     struct operator_argument *arguments;
     int n_arguments;
@@ -58,16 +58,11 @@ struct start_worker {
     struct fn **copies;    // by the index in start->fns; NULL where there is none
     struct buf encoded;
     struct err ignored;
-    // A record that is only dropped or published leaves nothing that the job reads but its outputs.
-    // Its operators use this arena, which stays in the cache.
-    struct arena scratch;
 
     struct arena *kept; // the arena of the result
     struct start_result result;
     struct start_effect **last;
     int route; // that of the running operator; -1 for the source
-    bool has_handover;
-    int keeps; // the number of records that are still to run without the scratch arena
 };
 
 // --- finding the start ---
@@ -208,7 +203,6 @@ void start_worker_free(struct start_worker *w)
         if (w->copies[i] != NULL)
             w->copies[i]->ops->free(w->copies[i]);
     buf_deinit(&w->encoded);
-    arena_deinit(&w->scratch);
     heap_free(w->copies);
     heap_free(w->ops);
     heap_free(w);
@@ -236,13 +230,14 @@ static void start_hand_over(struct start_worker *w, int route, struct event *ev)
     for (; n < to->n_arguments; n++) {
         const struct operator_argument *a = &to->arguments[n];
 
-        if ((a->is_token ? operator_eval_token(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)
-                         : operator_eval(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)) != 0)
+        if ((a->is_token
+                 ? operator_eval_token(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)
+                 : operator_eval(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)) != 0)
             break;
     }
     x->effect.n_values = n;
     x->event = *ev;
-    w->has_handover = true;
+    w->result.has_handover = true;
 }
 
 static void start_deliver(struct start_worker *w, int route, struct event *ev)
@@ -295,40 +290,30 @@ void start_worker_output(struct start_worker *w, const struct output_new *row)
     memcpy(x->bytes, w->encoded.p, w->encoded.n);
 }
 
-static void start_run_with(struct start_worker *w, struct event *ev, struct arena *a)
+struct start_result start_worker_run(struct start_worker *w, struct event *ev, struct arena *kept)
 {
     err_clear(&w->ignored);
-    w->run.arena = a;
+    w->run.arena = ev->view.arena;
+    w->kept = kept;
     w->result = (struct start_result){.start = w->start};
     w->last = &w->result.first;
     w->route = -1;
-    w->has_handover = false;
     start_worker_emit(w, OUT_MAIN, ev);
-}
-
-// An event that is handed over must outlive the scratch arena. The record then runs once more, and
-// the following ones skip the first attempt until many in a row have had no handover.
-struct start_result start_worker_run(struct start_worker *w, struct event *ev)
-{
-    enum { STREAK = 64 };
-
-    w->kept = ev->view.arena;
-    if (w->keeps == 0) {
-        arena_reset(&w->scratch);
-        start_run_with(w, ev, &w->scratch);
-        if (!w->has_handover)
-            return w->result;
-    }
-    start_run_with(w, ev, w->kept);
-    w->keeps = w->has_handover ? STREAK : w->keeps - (w->keeps > 0);
     return w->result;
 }
 
 // --- on the job's thread ---
 
+bool run_reads_source_events(const struct run *r)
+{
+    return r->tracer != NULL || r->keys != NULL || r->witness != NULL || r->watches ||
+           r->n_followers > 0 || r->overrun.known;
+}
+
 bool start_result_is_usable(const struct run *r, const struct start_result *x)
 {
-    if (x->start == NULL || r->tracer != NULL || r->keys != NULL || r->probe != 0)
+    if (x->start == NULL || r->tracer != NULL || r->keys != NULL || r->witness != NULL ||
+        r->meters.records.untimed <= 0)
         return false;
     for (uint64_t left = x->routes; left != 0; left &= left - 1) {
         const struct start_route *to = &x->start->routes[__builtin_ctzll(left)];

@@ -34,6 +34,7 @@ struct start_result {
     const struct stateless_start *start; // NULL: there is no result
     uint64_t routes;                     // a bit for each route whose operator the worker has run
     struct start_effect *first;
+    bool has_handover; // so the result also points into the arena of the event's view
 };
 
 // The values of an operator's arguments that it has not asked for yet.
@@ -51,15 +52,18 @@ void stateless_start_free(struct stateless_start *s); // accepts NULL
 // Creates the operators of one worker. Results point into them, so free them last.
 struct start_worker *start_worker_new(const struct stateless_start *s);
 void start_worker_free(struct start_worker *w); // accepts NULL
-// Tests whether the job may apply the result now (invariant 4).
+// Tests whether run_enter reads a source's event even if it applies a result.
+bool run_reads_source_events(const struct run *r);
+// Tests whether the job may apply the result to the next record that enters (invariant 4).
 bool start_result_is_usable(const struct run *r, const struct start_result *x);
 // Has the effects of passing the record to the readers of its source. Call it once at most.
 int start_result_apply(struct run *r, const struct start_result *x, struct err *e) LEAT_CHECKED;
 
 // --- on a worker ---
 
-// Runs a record through the start. The result is in the arena of the event's view.
-struct start_result start_worker_run(struct start_worker *w, struct event *ev);
+// Runs a record through the start. Operators use the arena of the event's view, and the list of
+// effects is in `kept`.
+struct start_result start_worker_run(struct start_worker *w, struct event *ev, struct arena *kept);
 // These stand in for operator_emit, fn_call and outputs_add in the worker's run.
 void start_worker_emit(struct start_worker *w, enum plan_port port, struct event *ev);
 int start_worker_call(struct start_worker *w, const struct fn *f, struct fn_call *c) LEAT_CHECKED;

@@ -67,7 +67,7 @@ JSON_JOBS = {
         local low, rest = input:split "n < 3"
         low :to("tree.low", { key = "site", headers = { n = "n" } })
         rest :set { seen = "$now > 0" } :to "tree.rest"
-        input :by "site" :dedupe { by = "price * n", within = "1s" } :to "tree.first"
+        input :by "site" :dedupe { by = "price * n", within = "1h" } :to "tree.first"
         input :select { "more", "n" } :to("tree.low", { format = "msgpack" }) """,
     "lua": """local input = from "in" { time = function(r) return r.at end }
         input :map(function(r) return { site = r.site, n = r.n + 1 } end) :to "lua.out"
@@ -96,6 +96,8 @@ def json_record(rnd: random.Random, i: int) -> bytes | None:
 
 
 class Case(unittest.TestCase):
+    workers = 4
+
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-test-")))
         self.template = str(self.folder / "template")
@@ -117,7 +119,8 @@ class Case(unittest.TestCase):
         data = self.folder / "data"
         shutil.rmtree(data, ignore_errors=True)
         shutil.copytree(self.template, data)
-        env = {"LEAT_SCOUT": scout, "LEAT_WORKERS": "4"} | ({"LEAT_FAIL": fail} if fail else {})
+        env = {"LEAT_SCOUT": scout, "LEAT_WORKERS": str(self.workers)}
+        env |= {"LEAT_FAIL": fail} if fail else {}
         return Server(*self.files, *args, data=str(data), env=env)
 
     def outcome(self, scout: str, *args: str,
@@ -209,7 +212,7 @@ class Workers(Case):
             for job in self.jobs:
                 server.wait_job(job.name, lambda j: j["records_in"] == self.committed)
             threads = Path(f"/proc/{server.process.pid}/task").glob("*/comm")
-            return sum(name.read_text() == "pool\n" for name in threads)
+            return sum(name.read_text() == "job-worker\n" for name in threads)
 
     @needs_test_build
     def test_many_partitions_are_decoded_ahead(self) -> None:
@@ -248,7 +251,11 @@ class Avro(Case):
     @needs_test_build
     def test_the_database_keeps_each_schema_used_to_decode_ahead(self) -> None:
         self.fill(AVRO_JOBS, 1, self.send)
-        made, scouted = self.same_in_all_ways(RECORDS)
+        made, _ = self.same_in_all_ways(RECORDS)
+        # Four workers would have read most of the topic before the job has seen its schemas.
+        self.workers = 1
+        awaited, scouted = self.outcome("always")
+        compare("with one worker", made, awaited)
         self.assertGreater(min(scouted.values()), RECORDS // 2)
         self.assertGreaterEqual(len(made["as_written: table _leat_schemas"]), 3)
         self.assertGreater(len(made["as_written: table _leat_parked"]), 20)
