@@ -16,7 +16,6 @@
 
 #include <errno.h>
 #include <float.h>
-#include <endian.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -183,40 +182,9 @@ static uint64_t magnitude(int64_t v)
     return v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
 }
 
-// Returns the eight digits of u, with the first in the lowest byte. Each step divides all lanes of
-// the word at once, by a multiplication.
-static inline uint64_t eight_digits(uint32_t u)
-{
-    uint64_t halves = u / 10000 | (uint64_t)(u % 10000) << 32;
-    uint64_t hundreds = halves * 10486 >> 20 & UINT64_C(0x0000007f0000007f);
-    uint64_t pairs = hundreds | (halves - hundreds * 100) << 16;
-    uint64_t tens = pairs * 103 >> 10 & UINT64_C(0x000f000f000f000f);
-
-    return tens | (pairs - tens * 10) << 8;
-}
-
-static inline void put_eight(uint64_t digits, char *out)
-{
-    digits = htole64(digits | UINT64_C(0x3030303030303030));
-    memcpy(out, &digits, sizeof digits);
-}
-
 size_t number_format_int(int64_t v, char out[NUMBER_TEXT_SIZE])
 {
-    const int64_t eight = 100000000;
-
-    if (v <= 0 || v >= eight * eight)
-        return number_format_decimal(v, 0, out);
-
-    uint64_t first = eight_digits((uint32_t)(v < eight ? v : v / eight));
-    size_t zeros = (size_t)__builtin_ctzll(first) / 8, n = 8 - zeros;
-    put_eight(first >> 8 * zeros, out);
-    if (v >= eight) {
-        put_eight(eight_digits((uint32_t)(v % eight)), out + n);
-        n += 8;
-    }
-    out[n] = 0;
-    return n;
+    return number_format_decimal(v, 0, out);
 }
 
 // The digits of u with a point before the last `scale` of them.

@@ -23,7 +23,7 @@
 //   - A prefetch holds only what `fetch` would return at its offset. The job uses it if that is
 //     exactly where it stands, and otherwise drops the partition's whole queue: after a rewind, a
 //     skipped gap, or at the stable end.
-//   - The batches and the room for the entries of all prefetches fit a budget, give or take a batch.
+//   - The batches and entries of all prefetches fit a budget, give or take a batch.
 //
 //   the prefetch is    its task is    the job
 //   spare              idle           takes it, fetches into it and offers it: waiting
@@ -105,8 +105,8 @@ struct input_prefetch {
 
 // Returns why the source's records are never decoded ahead, or NULL.
 const char *decode_ahead_obstacle(const struct plan_source *s);
-// Joins the pool, or returns NULL with SCOUT_NEVER. `sources`, their schemas and `page` must outlive
-// the result.
+// Joins the pool, or returns NULL with SCOUT_NEVER. `sources`, their schemas and `page` must
+// outlive the result.
 struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_source *sources,
                                       int n_sources, struct run *run, struct flight *page);
 // Waits for the workers and frees `s`, which may be NULL. All prefetches must have been dropped.
@@ -131,6 +131,8 @@ void decode_ahead_trim(struct decode_ahead *s);
 
 // --- decode_ahead_batches.c ---
 
+// Prefetches later records of the batch, as many bytes of them as the last one, `r`, had.
+void decode_ahead_cache_records(const struct batch_iter *it, const struct batch_record *r);
 // Decodes a prefetch until its end, the `room` limit, an error in a batch, or `stop`. Returns how
 // many bytes of its batches that has covered.
 size_t decode_ahead_batches(struct decode_ahead_source *s, struct input_prefetch *l);

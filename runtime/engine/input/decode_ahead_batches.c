@@ -95,6 +95,15 @@ static bool decode(struct walk *w, struct decoded_entry *n)
     return true;
 }
 
+void decode_ahead_cache_records(const struct batch_iter *it, const struct batch_record *r)
+{
+    enum { LINE = 64, FROM = 1024, BYTES_MAX = 512 };
+    size_t end = FROM + (r->value.n < BYTES_MAX ? r->value.n : BYTES_MAX) + LINE;
+
+    for (size_t at = FROM; at < end && at < it->rest.n; at += LINE)
+        __builtin_prefetch(it->rest.p + at);
+}
+
 // Decodes one batch. Returns false after an error, at the memory limit, or when cancelled.
 static bool walk_batch(struct walk *w, struct bytes batch)
 {
@@ -113,6 +122,7 @@ static bool walk_batch(struct walk *w, struct bytes batch)
         n = entry_new(w);
         if (batch_iter_next(&it, &n->record, &w->ignored) != 1)
             return false;
+        decode_ahead_cache_records(&it, &n->record);
         n->kind = w->source->decodes && decode(w, n) ? DECODED_EVENT : DECODED_RECORD;
         more = entry_add(w, n);
     }

@@ -484,6 +484,7 @@ static int sample_ends(struct inputs *in, struct err *e)
     int rc = 0;
 
     in->seen_ms = inputs_seen_ms(in);
+    in->n_lagging = 0;
     for (int i = 0; i < in->n_parts && rc == 0; i++) {
         struct input_part *p = &in->parts[i];
         int64_t start, stable;
@@ -494,6 +495,7 @@ static int sample_ends(struct inputs *in, struct err *e)
         p->start = rc == 0 ? start : 0;
         if (rc == 0 && stable > p->stable)
             p->stable = stable;
+        in->n_lagging += p->next < p->stable;
         if (rc == 0 && p->log->ops->hold != NULL)
             p->hold = p->log->ops->hold(p->log);
         if (rc == 0)

@@ -127,6 +127,7 @@ struct inputs {
     int n_sources;
     struct input_part *parts;
     int n_parts;
+    int n_lagging; // the partitions that had something to read when the ends were last sampled
     int n_begun;     // the first so many partitions know where they begin
     int64_t seen_ms; // inputs_seen_ms before the stable ends were last sampled
     struct merge merge;

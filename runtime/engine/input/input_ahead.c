@@ -48,9 +48,14 @@ static size_t prefetch_budget(const struct inputs *in)
     return 2 * in->bytes_max;
 }
 
+static int lagging_parts(const struct inputs *in)
+{
+    return in->n_lagging > 0 ? in->n_lagging : 1;
+}
+
 static size_t fetch_bytes(const struct inputs *in)
 {
-    size_t bytes = decode_ahead_fetch_bytes(in->scout, in->n_parts, prefetch_budget(in));
+    size_t bytes = decode_ahead_fetch_bytes(in->scout, lagging_parts(in), prefetch_budget(in));
 
     return bytes < in->fetch_bytes ? bytes : in->fetch_bytes;
 }
@@ -77,15 +82,19 @@ static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int
     return l;
 }
 
-// Fills the partition's queue with the batches from `from` on, as far as the stable end.
+// Fills the partition's queue with the batches from `from` on, as far as the stable end. Beyond
+// its first prefetch a queue gets only its part of the budget, or large batches would use it all.
 static void fill_queue(struct inputs *in, struct input_part *p, int64_t from)
 {
     struct input_prefetch **at = &p->scouted.ahead;
+    int64_t left = (int64_t)prefetch_budget(in) / lagging_parts(in) / 4 * 3;
 
-    for (int n = decode_ahead_depth(in->n_parts); n > 0 && from < p->stable; n--) {
+    for (int n = decode_ahead_depth(lagging_parts(in)); n > 0 && left > 0 && from < p->stable;
+         n--) {
         if (*at == NULL && (*at = offer(in, p, from)) == NULL)
             break;
         from = (*at)->next;
+        left -= (int64_t)((*at)->batches.n + (*at)->room);
         at = &(*at)->later;
     }
     if (inputs_scouting(in) == SCOUT_ALWAYS)
@@ -197,6 +206,8 @@ bool input_take_record(struct input_part *p)
     cache_entries(&p->scouted, (const char *)n);
     p->record = n->record;
     batch_iter_pass(&p->iter, &p->record);
+    if (n->kind != DECODED_EVENT || n->result.start == NULL || n->result.has_handover)
+        decode_ahead_cache_records(&p->iter, &p->record); // operators will read their fields
     return true;
 }
 

@@ -38,7 +38,7 @@ enum {
     AHEAD_ROWS = 8,
     AHEAD_BYTES = 512, // the processor finds the rest of a longer row by itself
     CACHE_LINE_BYTES = 64,
-    ROW_OVERHEAD_MAX = 32,             // the most that a row adds to a batch besides its key, value and headers
+    ROW_OVERHEAD_MAX = 32, // the most that a row takes besides its key, value and headers
     POOL_STEP_BYTES_MIN = 1024 * 1024, // a smaller step or batch is not worth waking a worker
     POOL_BATCH_BYTES_MIN = 16 * 1024,
     PACKINGS_MAX = 16,
@@ -206,7 +206,8 @@ static size_t size_of(const struct output_new *row)
 }
 
 // Returns 1 if the topic gets a row of this size, 0 if the row is left out, or an error.
-static int takes_row(const struct outputs *o, int dest, size_t size, size_t n_headers, struct err *e)
+static int takes_row(const struct outputs *o, int dest, size_t size, size_t n_headers,
+                     struct err *e)
 {
     const struct output_dest *d = &o->dests[dest];
 
@@ -328,7 +329,7 @@ void outputs_add_again(struct outputs *o, const struct outbox_row *row)
                                       .time = row->time,
                                       .pos = o->bytes.n,
                                       .key_n = (uint32_t)row->key.n,
- .spread = spread_of(row->key, row->partition),
+                                      .spread = spread_of(row->key, row->partition),
                                       .value_n = row->value.n,
                                       .headers_n = (uint32_t)row->headers.n,
                                       .cause_n = (uint32_t)row->cause.n};

@@ -128,7 +128,8 @@ int outputs_sift(struct outputs *o,
 void outputs_begin(struct outputs *o);
 // Writes the rows to the store's outbox at the end of a step, and fixes their partitions and
 // batches. outputs_committed or outputs_aborted must follow.
-int outputs_write(struct outputs *o, struct store *s, enum job_scouting pool, struct err *e) LEAT_CHECKED;
+int outputs_write(struct outputs *o, struct store *s, enum job_scouting pool,
+                  struct err *e) LEAT_CHECKED;
 void outputs_committed(struct outputs *o);
 // Drops the written rows from memory, so that the same step can add and write more.
 void outputs_spilled(struct outputs *o);

@@ -382,8 +382,7 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
     if (rc == 0 && r->old_rows != NULL && r->old_rows[node] != NULL)
         rc = run_old_row(r, node, ev, e);
     if (rc == 0)
-        rc = ahead != NULL ? start_result_apply(r, ahead, e)
- : deliver_all(r, node, port, ev, e);
+        rc = ahead != NULL ? start_result_apply(r, ahead, e) : deliver_all(r, node, port, ev, e);
     if (rc == 0 && r->n_followers > 0 && port != OUT_SELF)
         rc = run_rows(r, node, ev, e);
     if (rc == 0 && r->tracer != NULL)
@@ -671,6 +670,61 @@ bool run_lists(const struct run *r)
 bool run_is_careful(const struct run *r)
 {
     return r->careful;
+}
+
+// Returns 1 if the running record may publish at this node, and 0 if its output is dropped.
+static int may_output(struct run *r, const struct plan_node *to, struct err *e)
+{
+    if (pending_log_drops(r, to))
+        return 0;
+    if (r->out.n - r->out_start.n >= RECORD_OUTPUTS_MAX)
+        return err_set(e, LEAT_EBUDGET, "one record produces more than %d outputs",
+                       RECORD_OUTPUTS_MAX);
+    return 1;
+}
+
+int run_output(struct run *r, const struct plan_node *to, struct event *ev, struct value key,
+               struct bytes value, const struct header *headers, size_t n_headers, struct err *e)
+{
+    struct buf b = BUF_EMPTY;
+    struct output_new row = {.value = value,
+                             .headers = headers,
+                             .n_headers = n_headers,
+                             .time = ev->time,
+                             .topic = ev->topic,
+                             .partition = ev->partition,
+                             .offset = ev->offset};
+    int rc = r->worker != NULL ? 1 : may_output(r, to, e);
+
+    if (rc != 1)
+        return rc;
+    rc = 0;
+    if (key.type == VALUE_TEXT || key.type == VALUE_BYTES) {
+        row.key = key.s.p != NULL ? key.s : BYTES_LIT("");
+    } else if (!value_is_nil(&key)) {
+        rc = value_key_bytes(&key, &b, e);
+        row.key = buf_bytes(&b);
+    }
+    if (rc == 0 && r->tracer != NULL)
+        tracer_output(r->tracer, to, ev, row.key);
+    if (rc == 0 && r->worker != NULL) {
+        start_worker_output(r->worker, &row);
+    } else if (rc == 0) {
+        row.dest = r->dest_of[to - r->plan->nodes];
+        rc = outputs_add(&r->out, &row, e);
+    }
+    if (b.p != NULL)
+        buf_deinit(&b);
+    return rc;
+}
+
+int run_output_encoded(struct run *r, const struct plan_node *to, const struct output_encoded *x,
+                       const uint8_t *bytes, struct err *e)
+{
+    int rc = may_output(r, to, e);
+
+    return rc != 1 ? rc
+                   : outputs_add_encoded(&r->out, r->dest_of[to - r->plan->nodes], x, bytes, e);
 }
 
 int run_number_load(struct run *r, struct run_number *x, struct err *e)

@@ -360,6 +360,7 @@ static void note_cap(struct tracer *t, const struct operator *o)
 }
 
 // Records the keys that the event uses at the operator that receives it.
+// What this and tracer_output note for a stateless operator must set start_result.has_locks.
 static void note_delivery(struct tracer *t, const struct run_route *to, const struct event *ev)
 {
     struct operator *o = to->op;

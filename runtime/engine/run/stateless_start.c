@@ -8,6 +8,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/run/run.h"
+#include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/effects.h"
 
@@ -21,6 +22,7 @@ struct start_route {
     enum plan_port port;
     int end;        // the number after the last route that is downstream of this one
     bool is_inside; // workers run the operator
+    bool has_locks; // it leaves a source with a key schema, or publishes to a changelog
     struct operator_argument *arguments;
     int n_arguments;
 };
@@ -117,6 +119,17 @@ static int start_count_readers(const struct plan_node *n)
     return count;
 }
 
+// These are the conditions of note_delivery and tracer_output, as far as the plan decides them.
+static bool start_has_locks(const struct run *r, const struct plan_node *from,
+                            const struct plan_node *to)
+{
+    if (from->kind == NODE_SOURCE && from->source.key_schema.subject != NULL)
+        return true;
+    return to->kind == NODE_TO && !to->to.has_route &&
+           (to->on_changelog ||
+            (r->out.dests[r->dest_of[to - r->plan->nodes]].kinds & OUTPUT_ROWS) != 0);
+}
+
 // Adds the routes downstream of a node. *room is the number of routes that nobody has claimed.
 static void start_add_readers(struct stateless_start *s, struct run *r, int node, int *room)
 {
@@ -127,6 +140,7 @@ static void start_add_readers(struct stateless_start *s, struct run *r, int node
             size_t at = s->n;
 
             to.is_inside = start_count_readers(to.node) <= *room && start_may_include(s, job->op);
+            to.has_locks = start_has_locks(r, &r->plan->nodes[node], to.node);
             if (!to.is_inside && to.type->arguments != NULL)
                 start_add_arguments(s, &to);
             ARRAY_PUSH(s->routes, s->n, s->cap, to);
@@ -253,6 +267,8 @@ static void start_deliver(struct start_worker *w, int route, struct event *ev)
     w->route = route;
     if (to->is_inside && to->type->process(w->ops[route], ev, 0, &w->ignored) == 0) {
         w->result.routes |= UINT64_C(1) << route;
+        if (to->has_locks || (to->node->kind == NODE_BY && value_is_nil(&ev->key)))
+            w->result.has_locks = true;
         return;
     }
     ASSERT(w->last == last); // an operator fails only before it emits
@@ -312,8 +328,8 @@ bool run_reads_source_events(const struct run *r)
 
 bool start_result_is_usable(const struct run *r, const struct start_result *x)
 {
-    if (x->start == NULL || r->tracer != NULL || r->keys != NULL || r->witness != NULL ||
-        r->meters.records.untimed <= 0)
+    if (x->start == NULL || r->keys != NULL || r->witness != NULL ||
+        r->meters.records.untimed <= 0 || (r->tracer != NULL && x->has_locks))
         return false;
     for (uint64_t left = x->routes; left != 0; left &= left - 1) {
         const struct start_route *to = &x->start->routes[__builtin_ctzll(left)];
@@ -355,7 +371,13 @@ int start_result_apply(struct run *r, const struct start_result *x, struct err *
         if (rc != 0) // the record has not taken the later routes
             routes &= (UINT64_C(2) << f->route) - 1;
     }
-    for (; routes != 0; routes &= routes - 1)
-        x->start->routes[__builtin_ctzll(routes)].job->records++;
+    for (; routes != 0; routes &= routes - 1) {
+        struct run_route *to = x->start->routes[__builtin_ctzll(routes)].job;
+        struct tracer *t = r->tracer;
+
+        to->records++;
+        if (t != NULL) // it takes the count back if a lock blocks the record
+            ARRAY_PUSH(t->routes, t->n_routes, t->cap_routes, to);
+    }
     return rc;
 }

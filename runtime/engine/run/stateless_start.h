@@ -16,8 +16,8 @@
 //   2. A worker reports no error. An operator that fails there, or whose Lua function needs more
 //      than the record (fn_ops.copy_pure), gets a handover, and so the job meets the error itself.
 //   3. The job applies a list inside run_enter, so a later failure undoes it like any other work.
-//   4. The job may ignore a list. It does whenever something must see each operator's input: a
-//      tracer, the profiler, or the search for misspelt fields.
+//   4. The job may ignore a list. It does whenever something must see each operator's input: the
+//      profiler, the search for misspelt fields, or a tracer that would take a lock there.
 //   5. The start is a tree whose operators emit once at most, so a record takes each route once.
 #ifndef LEAT_ENGINE_RUN_STATELESS_START_H
 #define LEAT_ENGINE_RUN_STATELESS_START_H
@@ -34,6 +34,7 @@ struct start_result {
     const struct stateless_start *start; // NULL: there is no result
     uint64_t routes;                     // a bit for each route whose operator the worker has run
     struct start_effect *first;
+    bool has_locks;    // a tracer would note a key inside the start (run_trace.c)
     bool has_handover; // so the result also points into the arena of the event's view
 };
 
