@@ -136,14 +136,15 @@ def aborted_records_last(r: Rig) -> None:
 @among(SHARED)
 def decoded_ahead(r: Rig) -> None:
     """Workers decode a backlog, which has an aborted transaction in it and ends at an open one.
-    A failed commit makes the job go back behind the batches that they have."""
+    A repeated step takes the job back to before the batches that they have."""
     r.create()
     for n in range(0, 2000, 100):
         r.send(range(n, n + 100))
         if n == 500:
             with r.transaction(range(9000, 9100), commit=False):
                 pass
-    r.env.update(LEAT_SCOUT="always", LEAT_WORKERS="4", LEAT_FAIL="before_commit=eio@2")
+    r.env.update(LEAT_SCOUT="always", LEAT_WORKERS="4",
+                 LEAT_FAIL="force_pipeline,before_sealed_commit=drop@2")
     with r.transaction(range(2000, 2100)):
         r.send(range(2100, 2200))
         r.prepare(job_with().replace("version = 1", "version = 1, commit = { records = 300 }"))
