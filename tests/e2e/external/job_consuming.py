@@ -135,8 +135,7 @@ def aborted_records_last(r: Rig) -> None:
 
 @among(SHARED)
 def decoded_ahead(r: Rig) -> None:
-    """Workers decode a backlog, which has an aborted transaction in it and ends at an open one.
-    A repeated step takes the job back to before the batches that they have."""
+    """Workers decode a backlog with an aborted and an open transaction, and a step is repeated."""
     r.create()
     for n in range(0, 2000, 100):
         r.send(range(n, n + 100))

@@ -204,7 +204,7 @@ class Workers(Case):
 
     def fill_with(self, records: int, partitions: int) -> None:
         self.committed, self.partitions = records, partitions
-        job = 'from "in" :select { twice = "n * 2" } :to "out"'
+        job = 'from "in" { idle = false } :select { twice = "n * 2" } :to "out"'
         self.fill({"a": job, "b": job.replace('"out"', '"other"')}, partitions, self.send)
 
     def workers_after_all_records(self) -> int:
