@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Decodes one prefetch on the decode-ahead thread: an entry for each batch and each record, in
-// order. See decode_ahead.h.
+// Decodes one prefetch on a worker: an entry for each batch and each record, in order. See
+// decode_ahead.h.
 #include "runtime/engine/input/decode_ahead.h"
 
 #include "runtime/base/datetime.h"
@@ -9,21 +9,25 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/schema/debezium/debezium.h"
 
-enum { PUBLISH_EVERY = 16 }; // decoded entries become visible to the job in groups of this size
+enum {
+    PUBLISH_EVERY = 16, // decoded entries become visible to the job in groups of this size
+    HANDOVER_STREAK = 16,
+};
 
 struct walk {
-    const struct decode_ahead_source *source;
+    struct decode_ahead_source *source;
     struct input_prefetch *prefetch;
     const struct decoded_entry **link; // the `next` pointer of the last entry in the list
     size_t n_entries;
-    int64_t near; // the event time of the last record
+    size_t covered; // the bytes of the batches that are decoded
+    int64_t near;   // the event time of the last record
+    int handovers;  // the number of records that are still expected to have a handover
     struct err ignored;
 };
 
-static struct decoded_entry *entry_new(struct walk *w, int n_values)
+static struct decoded_entry *entry_new(struct walk *w)
 {
-    return arena_alloc(&w->prefetch->arena,
-                       sizeof(struct decoded_entry) + (size_t)n_values * sizeof(struct value));
+    return arena_alloc(&w->prefetch->arena, sizeof(struct decoded_entry));
 }
 
 static void publish(const struct walk *w)
@@ -42,31 +46,69 @@ static bool entry_add(struct walk *w, struct decoded_entry *n)
            !atomic_load_explicit(&w->prefetch->stop, memory_order_relaxed);
 }
 
-static bool decode(struct walk *w, struct decoded_entry *n)
+static bool decode_into(struct walk *w, struct decoded_entry *n, struct event *ev, struct arena *a)
 {
     struct input_raw raw = {.record = &n->record,
                             .partition = w->prefetch->partition,
                             .now = INT64_MAX,
                             .near = w->near,
-                            .arena = &w->prefetch->arena,
+                            .arena = a,
                             .time = &n->time};
 
-    failpoint_value("decode", n->record.value);
     n->time.type = VALUE_MISSING;
-    if (input_decode(w->source->input, &raw, &n->event, &w->ignored) != 0)
+    if (input_decode(w->source->input, &raw, ev, &w->ignored) != 0)
         return false;
-    if (n->event.change != NULL && n->event.change->n_gaps > 0)
+    if (ev->change != NULL && ev->change->n_gaps > 0)
         return false; // the job completes the row from its state
-    w->near = n->event.time;
-    n->n_values = early_exprs_evaluate(&w->source->early, &n->event, n->values, &w->ignored);
-    return n->n_values >= 0;
+    n->event_time = w->near = ev->time;
+    n->result = w->source->start != NULL
+                    ? start_worker_run(w->source->start, ev, &w->prefetch->arena)
+                    : (struct start_result){0};
+    return true;
+}
+
+// An event that is handed over must outlive the scratch arena. Its record then runs once more, and
+// the following ones skip the first attempt until several in a row have had no handover.
+static bool decode(struct walk *w, struct decoded_entry *n)
+{
+    struct arena *kept = &w->prefetch->arena;
+    struct event omitted;
+
+    failpoint_value("decode", n->record.value);
+    if (!w->source->may_omit_events || w->prefetch->needs_events) {
+        struct event *ev = arena_alloc(kept, sizeof *ev);
+
+        n->event = ev;
+        return decode_into(w, n, ev, kept);
+    }
+    n->event = NULL;
+    if (w->handovers == 0) {
+        arena_reset(&w->source->scratch);
+        if (!decode_into(w, n, &omitted, &w->source->scratch))
+            return false;
+        if (!n->result.has_handover)
+            return true;
+    }
+    if (!decode_into(w, n, &omitted, kept))
+        return false;
+    w->handovers = n->result.has_handover ? HANDOVER_STREAK : w->handovers - (w->handovers > 0);
+    return true;
+}
+
+void decode_ahead_cache_records(const struct batch_iter *it, const struct batch_record *r)
+{
+    enum { LINE = 64, FROM = 1024, BYTES_MAX = 512 };
+    size_t end = FROM + (r->value.n < BYTES_MAX ? r->value.n : BYTES_MAX) + LINE;
+
+    for (size_t at = FROM; at < end && at < it->rest.n; at += LINE)
+        __builtin_prefetch(it->rest.p + at);
 }
 
 // Decodes one batch. Returns false after an error, at the memory limit, or when cancelled.
 static bool walk_batch(struct walk *w, struct bytes batch)
 {
     struct input_prefetch *l = w->prefetch;
-    struct decoded_entry *n = entry_new(w, 0);
+    struct decoded_entry *n = entry_new(w);
     size_t left = l->room > l->arena.used ? l->room - l->arena.used : 0;
 
     n->kind = DECODED_BATCH;
@@ -77,33 +119,34 @@ static bool walk_batch(struct walk *w, struct bytes batch)
     struct batch_iter it = n->iter;
     bool more = entry_add(w, n);
     while (more && it.i < it.header.n_records) {
-        n = entry_new(w, w->source->early.n);
+        n = entry_new(w);
         if (batch_iter_next(&it, &n->record, &w->ignored) != 1)
             return false;
+        decode_ahead_cache_records(&it, &n->record);
         n->kind = w->source->decodes && decode(w, n) ? DECODED_EVENT : DECODED_RECORD;
         more = entry_add(w, n);
     }
+    w->covered +=
+        it.i < it.header.n_records ? batch.n * (size_t)it.i / (size_t)it.header.n_records : batch.n;
     return more;
 }
 
-struct decode_ahead_yield decode_ahead_batches(const struct decode_ahead_source *s,
-                                               struct input_prefetch *l)
+size_t decode_ahead_batches(struct decode_ahead_source *s, struct input_prefetch *l)
 {
     struct walk w = {.source = s, .prefetch = l, .link = &l->first, .near = DATETIME_NOWHERE};
-    struct decode_ahead_yield y = {0};
     struct batch_header h;
 
-    arena_reset(&l->arena);
-    while (y.batch_bytes < l->batches.n) {
-        struct bytes rest = bytes_of(l->batches.p + y.batch_bytes, l->batches.n - y.batch_bytes);
+    while (w.covered < l->batches.n) {
+        struct bytes rest = bytes_of(l->batches.p + w.covered, l->batches.n - w.covered);
 
         if (batch_read(rest, &h, &w.ignored) != 0)
             break;
         rest.n = batch_size(&h);
-        if (!(h.attributes & BATCH_CONTROL) && !walk_batch(&w, rest))
+        if (h.attributes & BATCH_CONTROL)
+            w.covered += rest.n;
+        else if (!walk_batch(&w, rest))
             break;
-        y = (struct decode_ahead_yield){y.batch_bytes + rest.n, l->arena.used};
     }
     publish(&w);
-    return y;
+    return w.covered;
 }
