@@ -528,6 +528,12 @@ int keyed_resume(struct keyed *k, const struct value *key, struct err *e)
 
 // --- the end of a step ---
 
+static void prefetch_removal(const struct keyed *k, const struct keyed_entry *x)
+{
+    if (k->whole && x->body.n == 0)
+        rowcache_prefetch(&k->cache, bytes_hash(x->k.key, 0));
+}
+
 // A cache with all keys needs no entry to know that a key is absent.
 void keyed_committed(struct keyed *k)
 {
@@ -541,6 +547,8 @@ void keyed_committed(struct keyed *k)
 
         if (i + PREFETCH_AHEAD < n)
             prefetch_entry(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
+        if (i + PREFETCH_AHEAD / 2 < n)
+            prefetch_removal(k, entry_of(k->cache.dirty[i + PREFETCH_AHEAD / 2]));
         x->rows.dirty = false;
         if (k->whole && x->body.n == 0) {
             rowcache_remove(&k->cache, x->k.key);

@@ -27,6 +27,13 @@
 #define BATCH_ROWS 128
 #define BATCH_BYTES ((size_t)256 * 1024)
 
+// Prefetches what tells whether an entry must be written.
+static void prefetch_head(const struct keyed_entry *x)
+{
+    prefetch_line(&x->body.n);
+    prefetch_line(&x->rows.dirty);
+}
+
 static int drop_row(struct dueindex *d, const struct keyed_entry *x, int64_t *at, struct err *e)
 {
     int rc = *at != KEYED_NEVER ? dueindex_del(d, *at, x->k.array.items, e) : 0;
@@ -269,11 +276,15 @@ static int rewrite_table(struct keyed *k, struct err *e)
     int rc = run_states(k->op->run)->ops->clear(k->state, 0, e);
     void *c;
 
-    for (size_t i = 0; rc >= 0 && hashmap_next(&k->cache.entries, &i, NULL, &c);) {
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0, far = 4 * PREFETCH_AHEAD; hashmap_next(&k->cache.entries, &i, NULL, &c);) {
         entry_of(c)->rows.stored = false;
         keyed_list_dirty(k, entry_of(c));
+        if (hashmap_next(&k->cache.entries, &far, NULL, &c))
+            prefetch_line(c);
     }
-    return rc < 0 ? rc : 0;
+    return 0;
 }
 
 // Decides how a cache with all keys is written, which may make more entries dirty.
@@ -286,7 +297,7 @@ static int prepare_whole(struct keyed *k, struct err *e)
         const struct keyed_entry *x = entry_of(k->cache.dirty[i]);
 
         if (i + PREFETCH_AHEAD < k->cache.n_dirty)
-            prefetch_bytes(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]), sizeof(*x));
+            prefetch_head(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
         changed += x->rows.stored && x->rows.dirty;
         live -= x->body.n == 0 ? sizeof(*x) + x->k.key.n + x->heap_bytes : 0;
     }
@@ -349,6 +360,8 @@ int keyed_flush(struct keyed *k, struct err *e)
     for (size_t i = 0; i < k->cache.n_dirty; i++) {
         struct keyed_entry *x = entry_of(k->cache.dirty[i]);
 
+        if (i + PREFETCH_AHEAD < k->cache.n_dirty)
+            prefetch_head(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
         if (x->body.n == 0 && !x->rows.stored && x->rows.timer_at == KEYED_NEVER &&
             x->rows.ttl_at == KEYED_NEVER)
             continue; // the key has no row, and needs none

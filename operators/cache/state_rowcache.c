@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "operators/cache/prefetch.h"
 #include "runtime/base/array.h"
 #include "runtime/base/hashmap_borrowed.h"
 
@@ -35,6 +36,14 @@ struct cached *rowcache_guess(const struct rowcache *c, struct bytes key)
             return slot->value;
     }
     return NULL;
+}
+
+void rowcache_prefetch(const struct rowcache *c, uint64_t hash)
+{
+    const struct hashmap *m = &c->entries;
+
+    if (m->n > 0) // a probe or a removal often reaches the next slots
+        prefetch_bytes(&m->slots[hash & (m->cap - 1)], 3 * sizeof *m->slots);
 }
 
 static size_t key_bytes(const struct rowcache *c, struct bytes key)
@@ -82,6 +91,8 @@ void rowcache_sort(struct rowcache *c, int (*cmp)(const void *a, const void *b))
 void rowcache_unlist_all(struct rowcache *c)
 {
     for (size_t i = 0; i < c->n_dirty; i++) {
+        if (i + PREFETCH_AHEAD < c->n_dirty)
+            prefetch_line(c->dirty[i + PREFETCH_AHEAD]);
         DEBUG_ASSERT(c->dirty[i]->listed);
         c->dirty[i]->listed = false;
     }

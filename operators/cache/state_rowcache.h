@@ -31,6 +31,8 @@ struct cached *rowcache_find(struct rowcache *c, struct bytes key);
 // Returns the entry that is almost certainly the key's, by the hash alone, without touching any
 // entry or key. NULL: the key is not in memory.
 struct cached *rowcache_guess(const struct rowcache *c, struct bytes key);
+// Prefetches the slot of the key that has this bytes_hash with the seed 0.
+void rowcache_prefetch(const struct rowcache *c, uint64_t hash);
 // Adds an entry for a key that is not in the cache yet. The key is copied, unless `borrows`.
 void rowcache_add(struct rowcache *c, struct bytes key, struct cached *entry);
 // Removes the entry of a key, which must not be in the dirty list. The owner frees the entry.

@@ -82,7 +82,7 @@ static void *arena_grow(struct arena *a, size_t n, bool must)
     return p;
 }
 
-static void *arena_take(struct arena *a, size_t n, bool must)
+__attribute__((noinline)) static void *arena_take(struct arena *a, size_t n, bool must)
 {
     uint8_t *p = a->at;
 
@@ -100,14 +100,31 @@ static void *arena_take(struct arena *a, size_t n, bool must)
     return p;
 }
 
+// The free room is a multiple of the alignment, so what is smaller still fits when it is padded.
+static inline bool arena_has_room(const struct arena *a, size_t n)
+{
+    return n < (uintptr_t)a->end - (uintptr_t)a->at;
+}
+
+static inline void *arena_bump(struct arena *a, size_t n)
+{
+    uint8_t *p = a->at;
+
+    n = (n + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+    a->at = p + n;
+    a->used += n;
+    DEBUG_ASSERT(arena_is_sound(a));
+    return p;
+}
+
 void *arena_try_alloc(struct arena *a, size_t n)
 {
-    return arena_take(a, n, false);
+    return a->limit == 0 && arena_has_room(a, n) ? arena_bump(a, n) : arena_take(a, n, false);
 }
 
 void *arena_alloc(struct arena *a, size_t n)
 {
-    return arena_take(a, n, true);
+    return arena_has_room(a, n) ? arena_bump(a, n) : arena_take(a, n, true);
 }
 
 void *arena_zalloc(struct arena *a, size_t n)

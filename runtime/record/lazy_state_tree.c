@@ -55,6 +55,25 @@ bool tree_is_large(struct bytes packed)
 
 // --- reading ---
 
+bool tree_small_fields(const struct value *doc, struct arena *a, size_t max,
+                       struct value_object *out)
+{
+    uint32_t count;
+    struct bytes rest = msgpack_open(doc, &count);
+    struct value name;
+
+    ASSERT(doc->type == VALUE_DOC_OBJECT);
+    if (count > max)
+        return false;
+    rest = arena_copy(a, rest);
+    for (out->n = 0; out->n < count; out->n++) {
+        if (msgpack_next(doc->format, &rest, true, &name, &out->values[out->n]) != 1)
+            UNREACHABLE("the object was checked");
+        out->names[out->n] = name.s;
+    }
+    return true;
+}
+
 struct tree *tree_new(struct bytes packed, struct arena *a)
 {
     struct tree *t = arena_alloc(a, sizeof *t);

@@ -57,6 +57,10 @@ struct tree_edit {
 
 // Returns whether the encoded value is an object or list large enough to be unpacked into a node.
 bool tree_is_large(struct bytes packed);
+// Lists the fields of a checked object that needs no tree, in `out`, which has room for `max`. They
+// are tokens that point into a copy in `a`. Returns false if there are more.
+bool tree_small_fields(const struct value *doc, struct arena *a, size_t max,
+                       struct value_object *out);
 struct tree *tree_new(struct bytes packed, struct arena *a);
 
 // Unpacks the object or list in slot `s` of `parent` (NULL for the root). Returns NULL if it is

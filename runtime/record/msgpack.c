@@ -96,27 +96,31 @@ static const struct {
 };
 
 // The scalar at p, whose head says so; what cannot be had stays a lazy token.
-static void read_scalar(enum format f, const uint8_t *p, const struct head *h, struct value *out)
+static inline __attribute__((always_inline)) void
+read_scalar(enum format f, const uint8_t *p, const struct head *h, struct value *out)
 {
     uint8_t c = *p;
     uint32_t width = h->bytes - 1;
+    uint64_t format = (uint64_t)f << 8;
 
-    token_set(out, VALUE_INT, f, NULL, NULL);
     if (c < 0x80 || c >= 0xe0) {
-        out->i = (int8_t)c;
+        *out = value_of_words(format | VALUE_INT, (uint64_t)(int8_t)c, 0);
     } else if (c <= 0xc3) {
-        out->type = c == 0xc0 ? VALUE_NULL : VALUE_BOOL;
-        out->b = c == 0xc3;
+        *out = value_of_words(format | (c == 0xc0 ? VALUE_NULL : VALUE_BOOL), htole64(c == 0xc3), 0);
     } else if (c <= 0xcb) {
-        out->type = VALUE_FLOAT;
-        out->f = load_float(p + 1, width);
-        if (width == 4 || !isfinite(out->f))
+        if (width == 4 || !isfinite(load_float(p + 1, width)))
             token_set(out, VALUE_LAZY, FORMAT_MSGPACK, p, p + h->bytes);
+        else
+            *out = value_of_words(format | VALUE_FLOAT, load_be64(p + 1), 0);
     } else {
         uint64_t u = load_uint(p + 1, width), unused = 64 - 8 * width;
-        out->i = c >= 0xd0 ? (int64_t)(u << unused) >> unused : (int64_t)u;
+
+        if (c >= 0xd0)
+            u = (uint64_t)((int64_t)(u << unused) >> unused);
         if (c == 0xcf && u > INT64_MAX)
             token_set(out, VALUE_LAZY, FORMAT_MSGPACK, p, p + h->bytes);
+        else
+            *out = value_of_words(format | VALUE_INT, u, 0);
     }
 }
 
@@ -255,6 +259,30 @@ static int scan_flat(struct reader *r, const struct head *h, const uint8_t *firs
     return 0;
 }
 
+// Reads a scalar other than a string or an extension, or a short ASCII string, as most names and
+// values are. Returns false, and reads nothing, if the token is another or is truncated.
+static inline __attribute__((always_inline)) bool scan_simple(struct reader *r, struct value *out)
+{
+    const uint8_t *p = r->p;
+    struct head h = head_read(p, r->end);
+    uint8_t bits = 0;
+
+    if (h.kind == KIND_SCALAR) {
+        read_scalar(r->format, p, &h, out);
+        r->p += h.bytes;
+        return true;
+    }
+    if (h.kind != KIND_TEXT || h.bytes > 1 || (size_t)(r->end - p) <= h.count)
+        return false;
+    for (uint32_t i = 1; i <= h.count; i++)
+        bits |= p[i];
+    if (bits >= 0x80)
+        return false;
+    r->p += 1 + h.count;
+    token_set(out, VALUE_TEXT, r->format, p + 1, r->p);
+    return true;
+}
+
 static int scan_value(struct reader *r, const struct field_node *node, int depth,
                       struct value *out);
 
@@ -264,19 +292,21 @@ static int scan_member(struct reader *r, const struct field_node *node, int dept
     const struct field_node *child = NULL;
     const uint8_t *first = r->p;
     struct value name, value;
-    int rc;
 
     if (h.kind != KIND_TEXT)
         return bad(r, h.kind == KIND_BAD ? "it is truncated" : "a field name that is not a string");
-    r->p += h.bytes;
-    rc = scan_flat(r, &h, first, &name);
-    if (rc != 0)
-        return rc;
+    if (!scan_simple(r, &name)) {
+        r->p += h.bytes;
+
+        int rc = scan_flat(r, &h, first, &name);
+        if (rc != 0)
+            return rc;
+    }
     if (node != NULL && node->child != NULL)
         child = plan_member(node, name.s);
     if (child != NULL)
         plan_forget(child, r->slots);
-    return scan_value(r, child, depth, &value);
+    return child == NULL && scan_simple(r, &value) ? 0 : scan_value(r, child, depth, &value);
 }
 
 static int scan_nested(struct reader *r, const struct head *h, const struct field_node *node,
@@ -348,9 +378,9 @@ int msgpack_next(enum format f, struct bytes *rest, bool object, struct value *n
 
     if (rest->n == 0)
         return 0;
-    if (object && scan_value(&r, NULL, 0, name) != 0)
+    if (object && !scan_simple(&r, name) && scan_value(&r, NULL, 0, name) != 0)
         return LEAT_EDECODE;
-    if (scan_value(&r, NULL, 0, out) != 0)
+    if (!scan_simple(&r, out) && scan_value(&r, NULL, 0, out) != 0)
         return LEAT_EDECODE;
     *rest = bytes_of(r.p, (size_t)(r.end - r.p));
     return 1;

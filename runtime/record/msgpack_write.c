@@ -16,9 +16,15 @@
 #include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
-static int append(void *out, const char *p, size_t n)
+// Most pieces have a constant size, so that this becomes a test and a store. n is not 0.
+static inline int append(void *arg, const char *p, size_t n)
 {
-    buf_append(out, p, n);
+    struct buf *out = arg;
+
+    if (out->cap - out->n < n)
+        buf_reserve(out, n);
+    memcpy(out->p + out->n, p, n);
+    out->n += n;
     return 0;
 }
 
@@ -52,7 +58,8 @@ static void put_text_head(struct buf *out, size_t n)
 void msgpack_put_text(struct buf *out, struct bytes text)
 {
     put_text_head(out, text.n);
-    buf_append_bytes(out, text);
+    if (text.n > 0)
+        (void)append(out, (const char *)text.p, text.n);
 }
 
 static void put_bytes(struct buf *out, struct bytes bytes)
@@ -198,13 +205,28 @@ static void put_map_head(struct buf *out, size_t n)
     buf_append(out, head, sizeof head);
 }
 
+static inline int put_member(struct buf *out, enum format f, const struct value *name,
+                             const struct value *value, int depth, struct err *e)
+{
+    if (is_left_out(f, value))
+        return 0;
+    if (name->type == VALUE_LAZY)
+        put_escaped(out, name->s);
+    else
+        msgpack_put_text(out, name->s);
+    if (!value_is_cleared(value))
+        return put_value(out, f, value, depth + 1, e);
+    put_cleared(out, value);
+    return 0;
+}
+
 static int put_container(struct buf *out, enum format f, const struct value *v, int depth,
                          struct err *e)
 {
     bool object = value_is_object(v);
     struct value_iter it;
     struct value name, value;
-    int rc;
+    int rc = 0;
 
     if (depth >= VALUE_DEPTH_MAX)
         return err_set(e, LEAT_ETYPE, "a value nested deeper than %d", VALUE_DEPTH_MAX);
@@ -212,19 +234,17 @@ static int put_container(struct buf *out, enum format f, const struct value *v, 
         put_map_head(out, members_written(f, v));
     else
         msgpack_put_container_head(out, object, members_written(f, v));
+    if (v->type == VALUE_OBJECT) { // a state that a function has changed needs no iterator
+        for (size_t i = 0; i < v->object->n && rc == 0; i++) {
+            name = value_text(v->object->names[i]);
+            rc = put_member(out, f, &name, &v->object->values[i], depth, e);
+        }
+        return rc;
+    }
     value_iter_init(&it, v, NULL);
     while ((rc = value_iter_raw(&it, &name, &value)) == 1) {
-        if (object && is_left_out(f, &value))
-            continue;
-        if (object && name.type == VALUE_LAZY)
-            put_escaped(out, name.s);
-        else if (object)
-            msgpack_put_text(out, name.s);
-        if (object && value_is_cleared(&value)) {
-            put_cleared(out, &value);
-            continue;
-        }
-        rc = put_value(out, f, &value, depth + 1, e);
+        rc = object ? put_member(out, f, &name, &value, depth, e)
+                    : put_value(out, f, &value, depth + 1, e);
         if (rc != 0)
             return rc;
     }

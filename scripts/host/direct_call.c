@@ -11,6 +11,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/number.h"
 #include "runtime/plan/plan.h"
+#include "runtime/record/lazy_state_tree.h"
 #include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/host/direct_builtins.h"
 #include "scripts/host/direct_operators.h"
@@ -77,14 +78,11 @@ static struct value handle_of(enum handle type, int64_t i)
 // --- values that enter ---
 
 // Converts a value as value_push_from does, and records its origin.
-static bool enter(struct frame *f, const struct origin_site *at, const struct value *v,
-                  struct value *out)
+static inline bool enter(struct frame *f, const struct origin_site *at, const struct value *v,
+                         struct value *out)
 {
-    struct err e;
-
     *out = *v;
-    err_clear(&e);
-    if (v->type == VALUE_LAZY && value_force(out, f->call->event->view.arena, &e) != 0)
+    if (v->type == VALUE_LAZY && value_force(out, f->call->event->view.arena, NULL) != 0)
         return false;
     if (origins_wanted(v, out) && !fail_switch("direct_call_forgets_origins"))
         origins_record(&f->origins, at, v, out);
@@ -157,18 +155,16 @@ static bool get_field(struct frame *f, struct instruction *x, const struct value
 {
     struct view *view = &f->call->event->view;
     struct value token;
-    struct err e;
     int rc;
 
     if (of->type == HANDLE_LITERAL) {
         *out = literal_field(&f->literals[of->i], name);
         return out->type != VALUE_DECIMAL && out->type != VALUE_BYTES;
     }
-    err_clear(&e);
     if (of->type == HANDLE_RECORD)
-        rc = view_member_token(view, name, &token, &e);
+        rc = view_member_token(view, name, &token, NULL);
     else if (value_is_object(of))
-        rc = value_member_token(of, name, view->arena, &token, &e);
+        rc = value_member_token(of, name, view->arena, &token, NULL);
     else if (of->type == HANDLE_CTX)
         return !f->code->pure && get_context_field(f, name, out);
     else
@@ -188,25 +184,16 @@ static bool new_literal(struct frame *f, struct value *out)
     return true;
 }
 
-// Compares two constants, which end with a NUL. Most differ in their first byte.
-static int compare_names(struct bytes a, struct bytes b)
+// Compares two names, of which an empty one ends with a NUL. Most differ in their first byte.
+static inline int compare_names(struct bytes a, struct bytes b)
 {
     if (a.p[0] != b.p[0])
         return a.p[0] - b.p[0];
     return bytes_eq_short(a, b) ? 0 : bytes_cmp(a, b);
 }
 
-static bool set_field(struct frame *f, const struct value *of, struct bytes name,
-                      const struct value *v)
+static inline bool literal_set(struct literal *t, struct bytes name, const struct value *v)
 {
-    if (of->type == HANDLE_CTX && bytes_eq(name, BYTES_LIT("state"))) {
-        f->state = *v;
-        f->has_state = true;
-        return f->call->keyed != NULL && f->call->keyed->tree == NULL;
-    }
-    if (of->type != HANDLE_LITERAL || v->type > HANDLE_LITERAL)
-        return false;
-    struct literal *t = &f->literals[of->i];
     size_t at = t->n;
     int order = 1;
 
@@ -227,6 +214,18 @@ static bool set_field(struct frame *f, const struct value *of, struct bytes name
     t->names[at] = name;
     t->values[at] = *v;
     return true;
+}
+
+static bool set_field(struct frame *f, const struct value *of, struct bytes name,
+                      const struct value *v)
+{
+    if (of->type == HANDLE_LITERAL)
+        return v->type <= HANDLE_LITERAL && literal_set(&f->literals[of->i], name, v);
+    if (of->type != HANDLE_CTX || !bytes_eq(name, BYTES_LIT("state")))
+        return false;
+    f->state = *v;
+    f->has_state = true;
+    return f->call->keyed != NULL && f->call->keyed->tree == NULL;
 }
 
 // Concatenates n strings and integers into the first.
@@ -325,24 +324,29 @@ static bool call_emit(struct frame *f, const struct value *r, uint32_t n)
 // Copies a state that has only scalars by name into a literal, as value_push_copy does.
 static bool load_state(struct frame *f, const struct value *state)
 {
-    struct origin_site at = {.table = &f->literals[f->n_literals]};
-    struct value_iter it;
-    struct value token, v;
-    struct err e;
-    int rc;
+    struct literal *t = &f->literals[f->n_literals];
+    struct bytes names[FIELDS_MAX];
+    struct value tokens[FIELDS_MAX], v;
+    struct value_object o = {.names = names, .values = tokens};
+    bool is_built = state->type == VALUE_OBJECT;
 
+    if (is_built)
+        o = *state->object;
+    else if (state->format == FORMAT_JSON ||
+             !tree_small_fields(state, f->call->arena, FIELDS_MAX, &o))
+        return false;
     if (!new_literal(f, &f->state))
         return false;
-    err_clear(&e);
-    value_iter_init(&it, state, f->call->arena);
-    for (at.index = 1; (rc = value_iter_token(&it, &at.name, &token, &e)) == 1; at.index++) {
+    for (size_t i = 0; i < o.n; i++) {
+        struct origin_site at = {t, o.names[i], (int64_t)i + 1};
+
         // The name of an integer key begins with a NUL.
-        if (at.name.n == 0 || at.name.p[0] == 0 || !bytes_is_utf8(at.name) ||
-            !enter(f, &at, &token, &v) || v.type == VALUE_MISSING || v.type > VALUE_TEXT ||
-            !set_field(f, &f->state, arena_copy(f->call->arena, at.name), &v))
+        if (at.name.n == 0 || at.name.p[0] == 0 || (is_built && !bytes_is_utf8(at.name)) ||
+            !enter(f, &at, &o.values[i], &v) || v.type == VALUE_MISSING || v.type > VALUE_TEXT ||
+            !literal_set(t, is_built ? arena_copy(f->call->arena, at.name) : at.name, &v))
             return false;
     }
-    return rc == 0;
+    return true;
 }
 
 static bool get_state(struct frame *f, struct value *out)
