@@ -159,13 +159,10 @@ static bool needs_upgrade(const struct process *p, const struct keyed_body *b)
 static int upgraded(struct operator *o, struct event *ev, struct keyed_body *b, struct value *state,
                     struct err *e)
 {
-    struct process *p = (struct process *)o;
     struct fn_call call = {.upgrade_from = JOB_VERSION(b->version)};
     struct event old = *ev;
     int rc;
 
-    if (!needs_upgrade(p, b) || state->type == VALUE_MISSING)
-        return 0;
     view_of(&old.view, NULL, *state, run_arena(o->run));
     rc = operator_call(o, settings_of(o->node)->upgrade, &old, &call, e);
     if (rc == 0)
@@ -212,7 +209,9 @@ static int state_of(struct process *p, struct event *ev, struct keyed_entry *x,
     rc = value_decode(FORMAT_STATE, b->state, a, &k->state, e);
     if (rc == 0)
         rc = value_force(&k->state, a, e);
-    return rc < 0 ? rc : upgraded(&p->op, ev, b, &k->state, e);
+    if (rc < 0 || !needs_upgrade(p, b) || k->state.type == VALUE_MISSING)
+        return rc;
+    return upgraded(&p->op, ev, b, &k->state, e);
 }
 
 static int replace_state(struct process *p, struct keyed_entry *x, struct keyed_body *b,

@@ -7,6 +7,8 @@
 // Functions that return bool return false to give the call up.
 #include "scripts/host/direct_call.h"
 
+#include <limits.h>
+
 #include "runtime/base/datetime.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/number.h"
@@ -321,7 +323,8 @@ static bool call_emit(struct frame *f, const struct value *r, uint32_t n)
 
 // --- state and timers of :process ---
 
-// Copies a state that has only scalars by name into a literal, as value_push_copy does.
+// Copies a state that has only scalars by name into a literal, as value_push_copy does. The names
+// of a built state, which is the initial one or an upgrade's result, outlive the record's outputs.
 static bool load_state(struct frame *f, const struct value *state)
 {
     struct literal *t = &f->literals[f->n_literals];
@@ -343,7 +346,7 @@ static bool load_state(struct frame *f, const struct value *state)
         // The name of an integer key begins with a NUL.
         if (at.name.n == 0 || at.name.p[0] == 0 || (is_built && !bytes_is_utf8(at.name)) ||
             !enter(f, &at, &o.values[i], &v) || v.type == VALUE_MISSING || v.type > VALUE_TEXT ||
-            !literal_set(t, is_built ? arena_copy(f->call->arena, at.name) : at.name, &v))
+            !literal_set(t, at.name, &v))
             return false;
     }
     return true;
@@ -616,7 +619,10 @@ static int execute_operator(struct frame *f, uint32_t word)
     return done ? 2 : 0; // the next instruction would call the metamethod
 }
 
-// Executes one instruction. Returns the distance to the next, or at most 0 to give the call up.
+enum { RETURNED = INT_MIN }; // less than any jump
+
+// Executes one instruction. Returns the distance to the next, RETURNED at the function's end, or
+// any other number up to 0 to give the call up.
 static int execute(struct frame *f, struct instruction *x)
 {
     uint32_t word = x->word, a = word >> 7 & 0xff, b = word >> 16 & 0xff, c = word >> 24;
@@ -676,6 +682,13 @@ static int execute(struct frame *f, struct instruction *x)
     case OP_CALL:
     case OP_TAILCALL: // its C is 0, and an OP_RETURN of all results follows
         return call(f, x, a, b, c);
+    case OP_RETURN0:
+        return RETURNED;
+    case OP_RETURN:
+    case OP_RETURN1:
+        if ((word & 0x7f) == OP_RETURN && b == 1)
+            return RETURNED;
+        return take(f, &r[a], !f->call->decoded, &f->call->result) ? RETURNED : 0;
     default:
         return execute_operator(f, word);
     }
@@ -683,19 +696,11 @@ static int execute(struct frame *f, struct instruction *x)
 
 static bool interpret(struct frame *f)
 {
-    for (struct instruction *x = f->code->code;;) {
-        uint32_t op = x->word & 0x7f, b = x->word >> 16 & 0xff;
-        int distance;
+    int distance;
 
-        if (op == OP_RETURN0 || (op == OP_RETURN && b == 1))
-            return true;
-        if (op == OP_RETURN1 || op == OP_RETURN)
-            return take(f, &f->r[x->word >> 7 & 0xff], !f->call->decoded, &f->call->result);
-        distance = execute(f, x);
-        if (distance <= 0)
-            return false;
+    for (struct instruction *x = f->code->code; (distance = execute(f, x)) > 0;)
         x += distance;
-    }
+    return distance == RETURNED;
 }
 
 static const char *obstacle_at(const struct direct_code *code, struct instruction x,
