@@ -440,6 +440,11 @@ static int process_process(struct operator *o, struct event *ev, int input, stru
     return input == INPUT_SELF ? call_timer(p, x, ev, e) : call_keyed(p, x, ev, false, e);
 }
 
+static void process_prefetch(struct operator *o, uint64_t hash)
+{
+    keyed_prefetch(&((struct process *)o)->keyed, hash);
+}
+
 static int fire(struct process *p, struct keyed_entry *x, struct err *e)
 {
     struct event ev;
@@ -572,6 +577,8 @@ static const struct operator_type operator_process = {
     .size = sizeof(struct process),
     .open = process_open,
     .process = process_process,
+    .hash_key = keyed_hash_key,
+    .prefetch = process_prefetch,
     .watermark = process_watermark,
     .horizon = process_horizon,
     .due = process_due,

@@ -442,6 +442,27 @@ int keyed_find(struct keyed *k, const struct value *key, struct keyed_entry **ou
     return keyed_find_parts(k, parts, out, e);
 }
 
+// An invalid key gets some hash, and its record fails when it is processed.
+uint64_t keyed_hash_key(const struct value *key, struct buf *scratch)
+{
+    const struct value *parts;
+    int n = group_key_parts(key, &parts);
+
+    return keyed_encode(scratch, parts, n, NULL) == 0 ? rowcache_hash(buf_bytes(scratch)) : 0;
+}
+
+// A lookup misses the CPU's cache twice, at the slot and at the entry that it points to. So each
+// call prefetches the slot of its own key, and the entry of the previous call's key.
+void keyed_prefetch(struct keyed *k, uint64_t hash)
+{
+    struct cached *c = rowcache_guess_hash(&k->cache, k->announced);
+
+    rowcache_prefetch(&k->cache, hash);
+    if (c != NULL)
+        prefetch_entry(entry_of(c));
+    k->announced = hash;
+}
+
 // --- by time ---
 
 int64_t keyed_due(struct keyed *k)
@@ -531,7 +552,7 @@ int keyed_resume(struct keyed *k, const struct value *key, struct err *e)
 static void prefetch_removal(const struct keyed *k, const struct keyed_entry *x)
 {
     if (k->whole && x->body.n == 0)
-        rowcache_prefetch(&k->cache, bytes_hash(x->k.key, 0));
+        rowcache_prefetch(&k->cache, rowcache_hash(x->k.key));
 }
 
 // A cache with all keys needs no entry to know that a key is absent.

@@ -93,6 +93,7 @@ struct keyed {
     size_t n_unindexed, cap_unindexed;
     size_t n_reindexed; // how many of the first items of `unindexed` have been written
     bool index_noted;   // whether the job database says that the index exists
+    uint64_t announced; // the hash that keyed_prefetch was last given
     struct key_spellings spellings;
     struct buf scratch;
     struct arena arena;
@@ -142,6 +143,8 @@ int keyed_deadlines_shift(struct keyed *k, struct deadline_shift *shift,
 bool keyed_defer(struct keyed *k, struct keyed_entry *x);
 
 // These implement the hooks of the same names in struct operator_type.
+uint64_t keyed_hash_key(const struct value *key, struct buf *scratch);
+void keyed_prefetch(struct keyed *k, uint64_t hash);
 unsigned keyed_touches(const struct operator *o);
 int keyed_resume(struct keyed *k, const struct value *key, struct err *e) LEAT_CHECKED;
 int keyed_flush(struct keyed *k, struct err *e) LEAT_CHECKED;

@@ -26,8 +26,12 @@ struct cached *rowcache_find(struct rowcache *c, struct bytes key)
 
 struct cached *rowcache_guess(const struct rowcache *c, struct bytes key)
 {
+    return rowcache_guess_hash(c, rowcache_hash(key));
+}
+
+struct cached *rowcache_guess_hash(const struct rowcache *c, uint64_t hash)
+{
     const struct hashmap *m = &c->entries;
-    uint64_t hash = bytes_hash(key, m->seed);
 
     for (size_t i = hash; m->n > 0; i++) {
         const struct hashmap_slot *slot = &m->slots[i & (m->cap - 1)];

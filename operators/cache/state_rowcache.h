@@ -26,12 +26,19 @@ struct rowcache {
     bool borrows; // whether keys are not copied, since they are in their entries; set before use
 };
 
+// Returns a key's hash, which is the same in all caches: their maps are never seeded.
+static inline uint64_t rowcache_hash(struct bytes key)
+{
+    return bytes_hash(key, 0);
+}
+
 // Returns the entry of a key and marks it as used; NULL if it is not in memory.
 struct cached *rowcache_find(struct rowcache *c, struct bytes key);
 // Returns the entry that is almost certainly the key's, by the hash alone, without touching any
 // entry or key. NULL: the key is not in memory.
 struct cached *rowcache_guess(const struct rowcache *c, struct bytes key);
-// Prefetches the slot of the key that has this bytes_hash with the seed 0.
+struct cached *rowcache_guess_hash(const struct rowcache *c, uint64_t hash);
+// Prefetches the slots of the map in which a key is looked for.
 void rowcache_prefetch(const struct rowcache *c, uint64_t hash);
 // Adds an entry for a key that is not in the cache yet. The key is copied, unless `borrows`.
 void rowcache_add(struct rowcache *c, struct bytes key, struct cached *entry);

@@ -84,6 +84,23 @@ static void check_fields(struct job *j, struct input_part *p)
                                  &p->event);
 }
 
+// Prefetches the bytes and the keyed state of a later record, which a worker has decoded.
+static void prefetch_later_record(const struct input_scouted *s)
+{
+    enum { RECORDS_AHEAD = 2, CACHE_LINE = 64, BYTES_MAX = 4 * CACHE_LINE };
+    const struct decoded_entry *n = s->note;
+
+    if (n == NULL || n->result.keyed == NULL || s->n_notes - s->n_taken < RECORDS_AHEAD)
+        return;
+    for (int i = 0; i < RECORDS_AHEAD; i++)
+        n = n->next;
+    if (n->kind != DECODED_EVENT || n->result.keyed == NULL)
+        return;
+    for (size_t i = 0; i < n->record.value.n && i < BYTES_MAX; i += CACHE_LINE)
+        __builtin_prefetch(n->record.value.p + i);
+    n->result.keyed->type->prefetch(n->result.keyed, n->result.key_hash);
+}
+
 static int enter_source(struct job *j, struct input_part *p, struct err *e)
 {
     int node = j->in.sources[p->source].node;
@@ -104,6 +121,7 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
 
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
+        prefetch_later_record(&p->scouted);
         j->run.ahead = p->scouted.note != NULL ? &p->scouted.note->result : NULL;
         j->run.expected = run_time_expect(j->time, node, p->slot, p->event.time);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);

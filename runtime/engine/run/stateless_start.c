@@ -18,6 +18,7 @@ struct start_route {
     struct run_route *job; // the job's own route, which only its thread may use
     const struct plan_node *node;
     const struct operator_type *type;
+    struct operator *op; // the job's own operator
     enum plan_port port;
     int end;    // the number after the last route that is downstream of this one
     bool is_inside; // workers run the operator
@@ -128,7 +129,7 @@ static void start_add_readers(struct stateless_start *s, struct run *r, int node
     for (int port = 0; port < OUT_PORTS; port++)
         for (int i = 0; i < r->ports[node * OUT_PORTS + port].n; i++) {
             struct run_route *job = &r->ports[node * OUT_PORTS + port].routes[i];
-            struct start_route to = {job, job->op->node, job->op->type, .port = port};
+            struct start_route to = {job, job->op->node, job->op->type, job->op, .port = port};
             size_t at = s->n;
 
             to.is_inside = start_count_readers(to.node) <= *room && start_may_include(s, job->op);
@@ -156,7 +157,8 @@ struct stateless_start *stateless_start_new(struct run *r, int source)
     s->plan = r->plan;
     start_add_readers(s, r, source, &room);
     for (size_t i = 0; i < s->n; i++)
-        if (s->routes[i].is_inside || s->routes[i].n_arguments > 0)
+        if (s->routes[i].is_inside || s->routes[i].n_arguments > 0 ||
+            s->routes[i].type->hash_key != NULL)
             return s;
     stateless_start_free(s);
     return NULL;
@@ -243,6 +245,10 @@ static void start_hand_over(struct start_worker *w, int route, struct event *ev)
     x->effect.n_values = n;
     x->event = *ev;
     w->has_handover = true;
+    if (to->type->hash_key != NULL) {
+        w->result.keyed = to->op;
+        w->result.key_hash = to->type->hash_key(&ev->key, &w->encoded);
+    }
 }
 
 static void start_deliver(struct start_worker *w, int route, struct event *ev)

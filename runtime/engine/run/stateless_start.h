@@ -34,6 +34,8 @@ struct start_result {
     const struct stateless_start *start; // NULL: there is no result
     uint64_t routes;                     // a bit for each route whose operator the worker has run
     struct start_effect *first;
+    struct operator *keyed; // the job's operator of the last handover that has `hash_key`, or NULL
+    uint64_t key_hash;
 };
 
 // The values of an operator's arguments that it has not asked for yet.
