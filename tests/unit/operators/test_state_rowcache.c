@@ -2,6 +2,7 @@
 //
 // Tests the row cache and the time-ordered heap that stateful operators share.
 #include "operators/cache/due_time_heap.h"
+#include "operators/cache/keyed.h"
 #include "operators/cache/state_rowcache.h"
 #include "tests/support/unit.h"
 
@@ -72,6 +73,29 @@ static void test_dirty_list(void **state)
         assert_int_equal(c.n_dirty, 0);
     }
     rowcache_clear(&c, drop, &c);
+}
+
+// A wrong hash would change no result, and only make the prefetches useless.
+static void test_a_workers_hash_finds_the_entry(void **state)
+{
+    struct value parts[] = {value_text(BYTES_LIT("a")), value_float(2), value_bool(true)};
+    struct value whole = {.type = VALUE_ARRAY, .array = &(struct value_array){3, parts}};
+    struct value keys[] = {parts[0], parts[1], parts[2], whole};
+    struct rowcache c = {0};
+    struct item items[ARRAY_LEN(keys)] = {0};
+    struct buf key = BUF_EMPTY;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        assert_int_equal(keyed_encode(&key, i < 3 ? &parts[i] : parts, i < 3 ? 1 : 3, NULL), 0);
+        rowcache_add(&c, buf_bytes(&key), &items[i].cached);
+        c.bytes += ITEM_BYTES;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        assert_ptr_equal(rowcache_guess_hash(&c, keyed_hash_key(&keys[i], &key)), &items[i].cached);
+    assert_null(rowcache_guess_hash(&c, keyed_hash_key(&VALUE_OF_MISSING, &key)));
+    rowcache_clear(&c, drop, &c);
+    buf_deinit(&key);
 }
 
 // Eviction reaches every entry, the rest can still be found, and all bytes are released.
@@ -231,6 +255,7 @@ int suite_operators_cache(void)
         cmocka_unit_test(test_used_entries_stay), cmocka_unit_test(test_clear),
         cmocka_unit_test(test_move_and_remove),   cmocka_unit_test(test_remove_after),
         cmocka_unit_test(test_heap_clear),
+        cmocka_unit_test(test_a_workers_hash_finds_the_entry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

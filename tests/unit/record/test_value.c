@@ -363,6 +363,14 @@ static void test_msgpack_heads(void **state)
         ROW("\xc9\xff\xff\xff\xff\x01", LEAT_EDECODE, NULL),
         ROW("\x81\x01\x01", LEAT_EDECODE, NULL),
         ROW("\xcd\xff", LEAT_EDECODE, NULL),
+        // A map's names and scalars have a shorter way through the reader.
+        ROW("\x82\xa2\xc3\xa9\xa2\xc3\xa9\xa0\xa0", 0, "{\"\xc3\xa9\":\"\xc3\xa9\",\"\":\"\"}"),
+        ROW("\x81\xa1\xff\x01", LEAT_EDECODE, NULL),
+        ROW("\x81\xa1x\xa2y\xff", LEAT_EDECODE, NULL),
+        ROW("\x81\xa1x\xa2y", LEAT_EDECODE, NULL),
+        ROW("\x81\xa1x\xcd\xff", LEAT_EDECODE, NULL),
+        ROW("\x81\xa1x", LEAT_EDECODE, NULL),
+        ROW("\x81\xa2x", LEAT_EDECODE, NULL),
 #undef ROW
     };
     struct arena a;

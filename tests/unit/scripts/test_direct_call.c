@@ -388,6 +388,23 @@ static void a_result_does_not_point_into_the_old_state(void **state)
     expect_json(&c.result, "{\"s\":[1,2]}");
 }
 
+static void a_result_does_not_share_names_with_the_old_state(void **state)
+{
+    struct fixture *fx = *state;
+    uint8_t packed[] = {0x82, 0xa1, 'b', 0xa1, 'x', 0xa1, 'a', 2};
+    struct fn_keyed keyed = {0};
+    struct fn_call c = {.event = &fx->event, .arena = &fx->arena, .keyed = &keyed};
+
+    assert_int_equal(given_function(fx, "return ctx.state"), 0);
+    view_of(&fx->event.view, NULL, value_text(BYTES_LIT("t")), &fx->arena);
+    assert_int_equal(
+        value_decode(FORMAT_STATE, bytes_of(packed, sizeof packed), c.arena, &keyed.state, NULL),
+        0);
+    assert_int_equal(fn_call(fx->fn, &c, &fx->err), 0);
+    memset(packed, '?', sizeof packed);
+    expect_json(&c.result, "{\"a\":2,\"b\":\"x\"}");
+}
+
 // Lua's own order of the fields depends on the addresses in each state.
 static void the_first_bad_field_by_name_is_reported(void **state)
 {
@@ -410,6 +427,8 @@ int suite_scripts_direct(void)
         cmocka_unit_test(lost_digits_are_detected),
         cmocka_unit_test(states_and_timers_equal_those_in_lua),
         cmocka_unit_test_setup_teardown(a_result_does_not_point_into_the_old_state, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_result_does_not_share_names_with_the_old_state, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_first_bad_field_by_name_is_reported, setup, teardown),
     };
