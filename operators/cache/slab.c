@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/cache/slab.h"
 
+#include "operators/cache/prefetch.h"
 #include "runtime/base/heap.h"
 
 // AddressSanitizer finds a use after free only in heap blocks.
@@ -81,7 +82,6 @@ void *slab_alloc(struct slabs *all, size_t n)
     if (s->free != NULL) {
         cell = s->free;
         s->free = cell->next;
-        __builtin_prefetch(s->free);
     } else {
         cell = (union cell *)(void *)((char *)s + s->unused);
         s->unused += cell_bytes(size_class);
@@ -89,6 +89,9 @@ void *slab_alloc(struct slabs *all, size_t n)
     s->n++;
     if (is_full(s, size_class))
         list_remove(&all->room[size_class], s);
+    else // the next object is written whole as soon as it is allocated
+        prefetch_bytes(s->free != NULL ? (char *)s->free : (char *)s + s->unused,
+                       cell_bytes(size_class));
     cell->slab = s;
     return cell + 1;
 }

@@ -67,9 +67,9 @@ struct operator_type {
     // Lists up to `max` expressions that process evaluates first, in their order, so that another
     // thread can do it earlier. Returns their number. Optional.
     int (*arguments)(const struct operator *o, struct operator_argument *out, int max);
-    // Hashes an event's key on another thread, whose buffer `scratch` is. The job passes the hash to
-    // `prefetch` a few records before that event's turn, so that the key's state can be in the CPU's
-    // cache by then. It is only a hint: the event may never come. Optional, but both or neither.
+    // Hashes an event's key on a worker, which lends `scratch`. The job passes the hash to
+    // `prefetch` a few records before that event's turn, so that the key's state can be in the
+    // CPU's cache by then. This is a hint: the event may never come. Optional, but both or neither.
     uint64_t (*hash_key)(const struct value *key, struct buf *scratch);
     void (*prefetch)(struct operator *o, uint64_t hash);
     // A record of a changelog source has gone all its ways: what has reached this operator in the

@@ -106,7 +106,9 @@ read_scalar(enum format f, const uint8_t *p, const struct head *h, struct value 
     if (c < 0x80 || c >= 0xe0) {
         *out = value_of_words(format | VALUE_INT, (uint64_t)(int8_t)c, 0);
     } else if (c <= 0xc3) {
-        *out = value_of_words(format | (c == 0xc0 ? VALUE_NULL : VALUE_BOOL), htole64(c == 0xc3), 0);
+        enum value_type type = c == 0xc0 ? VALUE_NULL : VALUE_BOOL;
+
+        *out = value_of_words(format | type, htole64(c == 0xc3), 0);
     } else if (c <= 0xcb) {
         if (width == 4 || !isfinite(load_float(p + 1, width)))
             token_set(out, VALUE_LAZY, FORMAT_MSGPACK, p, p + h->bytes);

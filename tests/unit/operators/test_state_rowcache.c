@@ -251,9 +251,12 @@ static void test_heap_clear(void **state)
 int suite_operators_cache(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_dirty_list),        cmocka_unit_test(test_evict_all),
-        cmocka_unit_test(test_used_entries_stay), cmocka_unit_test(test_clear),
-        cmocka_unit_test(test_move_and_remove),   cmocka_unit_test(test_remove_after),
+        cmocka_unit_test(test_dirty_list),
+        cmocka_unit_test(test_evict_all),
+        cmocka_unit_test(test_used_entries_stay),
+        cmocka_unit_test(test_clear),
+        cmocka_unit_test(test_move_and_remove),
+        cmocka_unit_test(test_remove_after),
         cmocka_unit_test(test_heap_clear),
         cmocka_unit_test(test_a_workers_hash_finds_the_entry),
     };
