@@ -7,7 +7,7 @@
 
 #include "runtime/base/failpoint.h"
 
-enum { CACHE_LINE = 64, PREFETCH_FROM = 2048, PREFETCH_LINES = 8 };
+enum { CACHE_LINE = 64, CACHE_AHEAD_BYTES = 2048 };
 
 static bool is_before(const struct inputs *in, struct flight_id end)
 {
@@ -48,9 +48,14 @@ static size_t prefetch_budget(const struct inputs *in)
     return 2 * in->bytes_max;
 }
 
+static int lagging_parts(const struct inputs *in)
+{
+    return in->n_lagging > 0 ? in->n_lagging : 1;
+}
+
 static size_t fetch_bytes(const struct inputs *in)
 {
-    size_t bytes = decode_ahead_fetch_bytes(in->scout, in->n_parts, prefetch_budget(in));
+    size_t bytes = decode_ahead_fetch_bytes(in->scout, lagging_parts(in), prefetch_budget(in));
 
     return bytes < in->fetch_bytes ? bytes : in->fetch_bytes;
 }
@@ -67,7 +72,8 @@ static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int
     l->source = p->source;
     l->partition = p->partition;
     l->from = l->next = from;
-    if (p->log->ops->fetch_ahead(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) != 0 ||
+    if (p->log->ops->fetch_ahead(p->log, from, fetch_bytes(in), &l->data, &l->next, &ignored) !=
+            0 ||
         l->data.n == 0) {
         decode_ahead_drop(l);
         return NULL;
@@ -76,15 +82,19 @@ static struct input_prefetch *offer(struct inputs *in, struct input_part *p, int
     return l;
 }
 
-// Fills the partition's queue with the batches from `from` on, as far as the stable end.
+// Fills the partition's queue with the batches from `from` on, as far as the stable end. Beyond
+// its first prefetch a queue gets only its part of the budget, or large batches would use it all.
 static void fill_queue(struct inputs *in, struct input_part *p, int64_t from)
 {
     struct input_prefetch **at = &p->scouted.ahead;
+    int64_t left = (int64_t)prefetch_budget(in) / lagging_parts(in) / 4 * 3;
 
-    for (int n = decode_ahead_depth(in->n_parts); n > 0 && from < p->stable; n--) {
+    for (int n = decode_ahead_depth(lagging_parts(in)); n > 0 && left > 0 && from < p->stable;
+         n--) {
         if (*at == NULL && (*at = offer(in, p, from)) == NULL)
             break;
         from = (*at)->next;
+        left -= (int64_t)((*at)->batches.n + (*at)->room);
         at = &(*at)->later;
     }
     if (inputs_scouting(in) == SCOUT_ALWAYS)
@@ -173,6 +183,17 @@ bool input_take_batch(struct input_part *p, struct bytes batch)
     return n != NULL;
 }
 
+// Prefetches the entries that follow, which are still in the cache of the core that wrote them.
+static void cache_entries(struct input_scouted *s, const char *entry)
+{
+    uintptr_t ahead = (uintptr_t)s->cached - (uintptr_t)entry;
+
+    for (ahead = ahead < 2 * CACHE_AHEAD_BYTES ? ahead : 0; ahead < CACHE_AHEAD_BYTES;
+         ahead += CACHE_LINE)
+        __builtin_prefetch(entry + ahead);
+    s->cached = entry + ahead;
+}
+
 bool input_take_record(struct input_part *p)
 {
     const struct decoded_entry *n =
@@ -182,11 +203,11 @@ bool input_take_record(struct input_part *p)
     if (n == NULL)
         return false;
     ASSERT(n->kind != DECODED_BATCH);
-    // Prefetch the following entries, which are still in the cache of the core that decoded them.
-    for (int i = 0; i < PREFETCH_LINES; i++)
-        __builtin_prefetch((const char *)n + PREFETCH_FROM + i * CACHE_LINE);
+    cache_entries(&p->scouted, (const char *)n);
     p->record = n->record;
     batch_iter_pass(&p->iter, &p->record);
+    if (n->kind != DECODED_EVENT || n->result.start == NULL || n->result.has_handover)
+        decode_ahead_cache_records(&p->iter, &p->record); // operators will read their fields
     return true;
 }
 
@@ -196,12 +217,37 @@ bool input_take_event(struct inputs *in, struct input_part *p, const struct inpu
 
     if (n == NULL)
         return false;
-    if (!input_time_holds(&in->sources[p->source], raw, &n->time, n->event.time)) {
+    if (!input_time_holds(&in->sources[p->source], raw, &n->time, n->event_time)) {
         p->scouted.note = NULL;
         return false;
     }
-    p->event = n->event;
+    p->scouted.lacks_event = n->event == NULL;
+    p->scouted.near = raw->near;
+    if (n->event != NULL) {
+        p->event = *n->event;
+    } else {
+        p->event.time = n->event_time;
+        p->event.change = NULL;
+        p->event.view.is_altered = false;
+    }
     p->event.view.arena = raw->arena;
     in->n_scouted++;
     return true;
+}
+
+int input_complete_event(struct inputs *in, struct input_part *p, struct err *e)
+{
+    struct input_raw raw = {.record = &p->record,
+                            .partition = p->partition,
+                            .now = INT64_MAX,
+                            .near = p->scouted.near,
+                            .arena = &p->arena};
+
+    if (!p->scouted.lacks_event)
+        return 0;
+    if (input_decode(&in->sources[p->source], &raw, &p->event, e) != 0) // it has been decoded once
+        return err_wrap(e, LEAT_ENOMEM, "offset %lld", (long long)p->record.offset);
+    ASSERT(p->event.time == p->time);
+    p->scouted.lacks_event = false;
+    return 0;
 }

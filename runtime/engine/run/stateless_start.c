@@ -8,6 +8,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/run/run.h"
+#include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/effects.h"
 
@@ -20,8 +21,9 @@ struct start_route {
     const struct operator_type *type;
     struct operator *op; // the job's own operator
     enum plan_port port;
-    int end;    // the number after the last route that is downstream of this one
+    int end;        // the number after the last route that is downstream of this one
     bool is_inside; // workers run the operator
+    bool has_locks; // it leaves a source with a key schema, or publishes to a changelog
     struct operator_argument *arguments;
     int n_arguments;
 };
@@ -59,16 +61,11 @@ struct start_worker {
     struct fn **copies;    // by the index in start->fns; NULL where there is none
     struct buf encoded;
     struct err ignored;
-    // A record that is only dropped or published leaves nothing that the job reads but its outputs.
-    // Its operators use this arena, which stays in the cache.
-    struct arena scratch;
 
     struct arena *kept; // the arena of the result
     struct start_result result;
     struct start_effect **last;
     int route; // that of the running operator; -1 for the source
-    bool has_handover;
-    int keeps; // the number of records that are still to run without the scratch arena
 };
 
 // --- finding the start ---
@@ -123,6 +120,17 @@ static int start_count_readers(const struct plan_node *n)
     return count;
 }
 
+// These are the conditions of note_delivery and tracer_output, as far as the plan decides them.
+static bool start_has_locks(const struct run *r, const struct plan_node *from,
+                            const struct plan_node *to)
+{
+    if (from->kind == NODE_SOURCE && from->source.key_schema.subject != NULL)
+        return true;
+    return to->kind == NODE_TO && !to->to.has_route &&
+           (to->on_changelog ||
+            (r->out.dests[r->dest_of[to - r->plan->nodes]].kinds & OUTPUT_ROWS) != 0);
+}
+
 // Adds the routes downstream of a node. *room is the number of routes that nobody has claimed.
 static void start_add_readers(struct stateless_start *s, struct run *r, int node, int *room)
 {
@@ -133,6 +141,7 @@ static void start_add_readers(struct stateless_start *s, struct run *r, int node
             size_t at = s->n;
 
             to.is_inside = start_count_readers(to.node) <= *room && start_may_include(s, job->op);
+            to.has_locks = start_has_locks(r, &r->plan->nodes[node], to.node);
             if (!to.is_inside && to.type->arguments != NULL)
                 start_add_arguments(s, &to);
             ARRAY_PUSH(s->routes, s->n, s->cap, to);
@@ -210,7 +219,6 @@ void start_worker_free(struct start_worker *w)
         if (w->copies[i] != NULL)
             w->copies[i]->ops->free(w->copies[i]);
     buf_deinit(&w->encoded);
-    arena_deinit(&w->scratch);
     heap_free(w->copies);
     heap_free(w->ops);
     heap_free(w);
@@ -238,13 +246,14 @@ static void start_hand_over(struct start_worker *w, int route, struct event *ev)
     for (; n < to->n_arguments; n++) {
         const struct operator_argument *a = &to->arguments[n];
 
-        if ((a->is_token ? operator_eval_token(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)
-                         : operator_eval(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)) != 0)
+        if ((a->is_token
+                 ? operator_eval_token(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)
+                 : operator_eval(w->ops[route], a->expr, ev, &x->values[n], &w->ignored)) != 0)
             break;
     }
     x->effect.n_values = n;
     x->event = *ev;
-    w->has_handover = true;
+    w->result.has_handover = true;
     if (to->type->hash_key != NULL) {
         w->result.keyed = to->op;
         w->result.key_hash = to->type->hash_key(&ev->key, &w->encoded);
@@ -264,6 +273,8 @@ static void start_deliver(struct start_worker *w, int route, struct event *ev)
     w->route = route;
     if (to->is_inside && to->type->process(w->ops[route], ev, 0, &w->ignored) == 0) {
         w->result.routes |= UINT64_C(1) << route;
+        if (to->has_locks || (to->node->kind == NODE_BY && value_is_nil(&ev->key)))
+            w->result.has_locks = true;
         return;
     }
     ASSERT(w->last == last); // an operator fails only before it emits
@@ -301,40 +312,30 @@ void start_worker_output(struct start_worker *w, const struct output_new *row)
     memcpy(x->bytes, w->encoded.p, w->encoded.n);
 }
 
-static void start_run_with(struct start_worker *w, struct event *ev, struct arena *a)
+struct start_result start_worker_run(struct start_worker *w, struct event *ev, struct arena *kept)
 {
     err_clear(&w->ignored);
-    w->run.arena = a;
+    w->run.arena = ev->view.arena;
+    w->kept = kept;
     w->result = (struct start_result){.start = w->start};
     w->last = &w->result.first;
     w->route = -1;
-    w->has_handover = false;
     start_worker_emit(w, OUT_MAIN, ev);
-}
-
-// An event that is handed over must outlive the scratch arena. The record then runs once more, and
-// the following ones skip the first attempt until many in a row have had no handover.
-struct start_result start_worker_run(struct start_worker *w, struct event *ev)
-{
-    enum { STREAK = 64 };
-
-    w->kept = ev->view.arena;
-    if (w->keeps == 0) {
-        arena_reset(&w->scratch);
-        start_run_with(w, ev, &w->scratch);
-        if (!w->has_handover)
-            return w->result;
-    }
-    start_run_with(w, ev, w->kept);
-    w->keeps = w->has_handover ? STREAK : w->keeps - (w->keeps > 0);
     return w->result;
 }
 
 // --- on the job's thread ---
 
+bool run_reads_source_events(const struct run *r)
+{
+    return r->tracer != NULL || r->keys != NULL || r->witness != NULL || r->watches ||
+           r->n_followers > 0 || r->overrun.known;
+}
+
 bool start_result_is_usable(const struct run *r, const struct start_result *x)
 {
-    if (x->start == NULL || r->tracer != NULL || r->keys != NULL || r->probe != 0)
+    if (x->start == NULL || r->keys != NULL || r->witness != NULL ||
+        r->meters.records.untimed <= 0 || (r->tracer != NULL && x->has_locks))
         return false;
     for (uint64_t left = x->routes; left != 0; left &= left - 1) {
         const struct start_route *to = &x->start->routes[__builtin_ctzll(left)];
@@ -376,7 +377,13 @@ int start_result_apply(struct run *r, const struct start_result *x, struct err *
         if (rc != 0) // the record has not taken the later routes
             routes &= (UINT64_C(2) << f->route) - 1;
     }
-    for (; routes != 0; routes &= routes - 1)
-        x->start->routes[__builtin_ctzll(routes)].job->records++;
+    for (; routes != 0; routes &= routes - 1) {
+        struct run_route *to = x->start->routes[__builtin_ctzll(routes)].job;
+        struct tracer *t = r->tracer;
+
+        to->records++;
+        if (t != NULL) // it takes the count back if a lock blocks the record
+            ARRAY_PUSH(t->routes, t->n_routes, t->cap_routes, to);
+    }
     return rc;
 }
