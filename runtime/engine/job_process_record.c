@@ -86,21 +86,18 @@ static void check_fields(struct job *j, struct input_part *p)
                                  &p->event);
 }
 
-// Prefetches the bytes and the keyed state of a later record, which a worker has decoded.
+// Prefetches the keyed state of a later record, which a worker has decoded.
 static void prefetch_later_record(const struct input_scouted *s)
 {
-    enum { RECORDS_AHEAD = 2, CACHE_LINE = 64, BYTES_MAX = 4 * CACHE_LINE };
+    enum { RECORDS_AHEAD = 2 };
     const struct decoded_entry *n = s->note;
 
     if (n == NULL || n->result.keyed == NULL || s->n_notes - s->n_taken < RECORDS_AHEAD)
         return;
     for (int i = 0; i < RECORDS_AHEAD; i++)
         n = n->next;
-    if (n->kind != DECODED_EVENT || n->result.keyed == NULL)
-        return;
-    for (size_t i = 0; i < n->record.value.n && i < BYTES_MAX; i += CACHE_LINE)
-        __builtin_prefetch(n->record.value.p + i);
-    n->result.keyed->type->prefetch(n->result.keyed, n->result.key_hash);
+    if (n->kind == DECODED_EVENT && n->result.keyed != NULL)
+        n->result.keyed->type->prefetch(n->result.keyed, n->result.key_hash);
 }
 
 // Returns what a worker has made of the head, if the job can apply that now, or NULL.
