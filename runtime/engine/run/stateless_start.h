@@ -34,6 +34,8 @@ struct start_result {
     const struct stateless_start *start; // NULL: there is no result
     uint64_t routes;                     // a bit for each route whose operator the worker has run
     struct start_effect *first;
+    struct operator *keyed; // the job's operator of the last handover that has `hash_key`, or NULL
+    uint64_t key_hash;
     bool has_locks;    // a tracer would note a key inside the start (run_trace.c)
     bool has_handover; // so the result also points into the arena of the event's view
 };
