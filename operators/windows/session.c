@@ -537,7 +537,7 @@ static void sessions_aborted(struct operator *o)
     agg_env_clear(&x->r.f.env);
     key_spellings_aborted(&x->r.spellings);
     dueindex_forget(&x->due);
-    x->resident.mark_known = x->resident.marked = x->resident.spilling = false;
+    x->resident.mark_known = x->resident.marked = false;
 }
 
 static size_t sessions_held(struct operator *o)

@@ -76,7 +76,6 @@ struct sessions {
         bool enabled;     // the fast path is on
         bool mark_known;  // the marker row has been read since the last abort
         bool marked;      // the marker row exists: open sessions may be missing from the due index
-        bool spilling;    // the flush writes only what session_resident_spill has loaded
         bool crowded;     // the open sessions have outgrown the operator's share of the cache
         bool load_tried;  // the operator has tried to read all indexed sessions
     } resident;           // session_resident.c

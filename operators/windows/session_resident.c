@@ -121,7 +121,7 @@ int session_resident_spill(struct operator *o, bool first, struct err *e)
     int more = session_rows_load_slice(x, first, operator_spill_limit(o), e);
     if (more < 0)
         return more;
-    x->resident.spilling = dirty_unindexed(x, SIZE_MAX);
+    (void)dirty_unindexed(x, SIZE_MAX);
 
     int rc = session_rows_flush(x, e);
     if (rc < 0 || more)

@@ -18,6 +18,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
+#include "runtime/engine/state_blocks.h"
 
 #include <stdlib.h>
 
@@ -210,7 +211,7 @@ static int row_of(struct sessions *x, const struct session *s, struct state_row 
     struct value *columns = NULL;
     int rc;
 
-    if (x->r.fused && !x->resident.spilling) { // a spill is no step, and must change no result
+    if (x->r.fused && !operator_only_spills(&x->op)) {
         columns = arena_alloc(&x->r.arena, (size_t)(x->r.f.n + 1) * sizeof(*columns));
         functions_results(&x->r.f, s->acc, columns, &x->r.arena);
     }

@@ -4,26 +4,21 @@
 #include "projections/state/state_rows.h"
 #include "projections/tables/cell.h"
 
-static int note_stop(struct state *st, struct db_stmt *s, struct err *e)
+static void note_stop(struct state *st, struct db_stmt *s)
 {
-    int rc = 0;
-
     arena_reset(&st->stop_arena);
     st->stopped_at = arena_alloc(&st->stop_arena, (size_t)st->n_key * sizeof *st->stopped_at);
-    for (int i = 0; i < st->n_key && rc == 0; i++) {
-        struct value v = {0};
+    for (int i = 0; i < st->n_key; i++) {
+        struct value v = cell_stored(s, 3 + i);
 
-        rc = cell_read(s, 3 + i, NULL, &st->stop_arena, &v, e);
         st->stopped_at[i] = value_copy(&v, &st->stop_arena);
     }
-    return rc;
 }
 
 int state_scan_on(struct state *st, bool first,
                   int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
                   struct err *e)
 {
-    static const struct column any = {.name = "key", .type_text = "any", .type = LOGICAL_ANY};
     struct value parts[KEY_PARTS_MAX];
     struct db_stmt *s = NULL;
     struct arena a;
@@ -31,7 +26,7 @@ int state_scan_on(struct state *st, bool first,
 
     ASSERT(first || st->stopped_at != NULL);
     for (int i = 0; !first && i < st->n_key && rc == 0; i++)
-        rc = cell_bind(s, i + 1, &any, &st->stopped_at[i], &st->stop_arena, e);
+        cell_bind_stored(s, i + 1, &st->stopped_at[i]);
     arena_init(&a);
     while (rc == 0 && stop == 0 && (rc = db_next(s, e)) == 1) {
         struct state_key k = {
@@ -43,7 +38,9 @@ int state_scan_on(struct state *st, bool first,
             rc = state_read_part(st, s, i, &a, &parts[i], e);
         stop = rc < 0 ? rc : each(arg, &k, db_column_blob(s, 0));
     }
-    rc = stop > 0 ? note_stop(st, s, e) : stop < 0 ? stop : rc;
+    if (stop > 0)
+        note_stop(st, s);
+    rc = stop < 0 ? stop : rc;
     db_stmt_free(s);
     arena_deinit(&a);
     return rc < 0 ? err_wrap(e, jf_error(st->jf, rc, e), "table %s", st->table) : stop;

@@ -38,8 +38,7 @@
 enum { DEFER_LAG = LEAT_TESTING ? 8 : 10000 };
 // The output bytes, in all and for each output partition, that make up for the syncs of a commit.
 enum { DUE_BYTES = 4 << 20, DUE_PARTITION_BYTES = 1 << 20 };
-enum { TRIM_BYTES = 8 << 20 };      // less memory than this is not worth a walk through the heap
-enum { LENT_BYTES_MAX = 96 << 20 }; // the size of a commit stays bounded under any share
+enum { TRIM_BYTES = 8 << 20 }; // less memory than this is not worth a walk through the heap
 
 void job_commit_init(struct job *j)
 {
@@ -164,8 +163,7 @@ bool job_may(const struct job *j, enum step_shortcut shortcut)
 
 void job_commit_begin(struct job *j)
 {
-    job_memory_begin_step(j);
-
+    size_t lent_max = job_memory_begin_step(j);
     bool lags = j->pipeline != NULL && job_may(j, STEP_DEFER) && inputs_lag(&j->in) >= DEFER_LAG;
 
     if (job_has_sealed_step(j) || lags)
@@ -173,7 +171,7 @@ void job_commit_begin(struct job *j)
     size_t lent = j->store->spare_bytes;
     if (j->pipeline != NULL && !job_has_sealed_step(j) && is_disk_bound(j))
         lent += pipeline_release_queue(j->pipeline);
-    lent = lent < LENT_BYTES_MAX ? lent : LENT_BYTES_MAX;
+    lent = lent < lent_max ? lent : lent_max;
     // The freed blocks rarely suit their next user, so they would stay resident beside new ones.
     if (lent / TRIM_BYTES != j->run.memory.lent / TRIM_BYTES)
         heap_trim_now();

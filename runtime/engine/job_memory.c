@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/job_memory.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "runtime/base/failpoint.h"
@@ -19,6 +20,14 @@ enum { BACKLOG_RECORDS = 2000, LAGGING_MS = 2000, IDLE_MS = 30000 };
 // Resident state may exceed the share by this much until records come. A job that has held more
 // than LARGE_BYTES also frees its hash tables and slabs when it turns idle.
 enum { EXCESS_BYTES = (LEAT_TESTING ? 2 : 32) << 20, LARGE_BYTES = 2 * EXCESS_BYTES };
+// The most that a step adds while flushes spill. Timers and sessions cannot be evicted before the
+// last slice, so steps must add much less than a slice.
+enum { SPILLING_GROWTH = LEAT_TESTING ? 256 << 10 : 4 << 20 };
+enum { LENT_BYTES_MAX = 96 << 20 }; // the most that a step borrows from its pages and its queue
+
+// Held by a job that loads more state than it has claimed. The shares of jobs that hold nothing yet
+// overlap, so each must report what it has loaded before the next one takes its share.
+static pthread_mutex_t large_load_lock = PTHREAD_MUTEX_INITIALIZER;
 
 struct job_memory {
     struct job_memory_host host;
@@ -30,13 +39,12 @@ struct job_memory {
     int64_t lagging_until, steady_until; // ms on the monotonic clock
     bool has_shrunk;                     // the job has yet to evict down to its share
     bool has_released;                   // the job is idle, and has freed its pages and buffers
-    bool has_asked;                      // a step has been asked to spill down to this share
-    bool only_spills;                    // this turn's step has no records, and is not work
+    bool has_asked;                      // a flush has been asked to spill down to this share
     size_t peak;                         // the most state since the job was last idle
 
     bool fits;                 // the stored state has been found small enough to load
     struct operator *spilling; // the operator whose stored state is being spilled, or NULL
-    bool is_first, has_more;   // its next slice is the first; its last one has left more
+    bool is_first_slice, has_more_slices;
 };
 
 static void note_work(struct job_memory *m, int64_t now)
@@ -136,14 +144,45 @@ static struct operator *find_overflowing(struct job *j)
     return NULL;
 }
 
-static int write_slice(void *arg, struct store *s, struct store_commit *c, struct err *e)
+static bool fits_in_claim(struct job *j)
+{
+    size_t cache = j->run.memory.cache;
+
+    j->run.memory.cache = (size_t)min_i64((int64_t)cache, j->memory->limits.growth);
+
+    bool fits = find_overflowing(j) == NULL;
+    j->run.memory.cache = cache;
+    return fits;
+}
+
+static void renew_as_lagging(struct job *j)
+{
+    int64_t now = clock_mono_ms(j->config.clock);
+
+    note_work(j->memory, now);
+    j->memory->lagging_until = now + LAGGING_MS;
+    memory_budget_tick();
+    renew(j, now);
+}
+
+static int spill_between_steps(struct job *j, struct job_transaction t, struct err *e)
+{
+    arena_reset(&j->arena);
+    j->run.arena = &j->arena;
+    j->run.memory.only_spills = true;
+    t.now = j->now;
+    t.arg = j;
+    return job_transact(j, &t, e);
+}
+
+static int write_stored_slice(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     struct job *j = arg;
     struct job_memory *m = j->memory;
-    int rc = m->spilling->type->spill(m->spilling, m->is_first, e);
+    int rc = m->spilling->type->spill(m->spilling, m->is_first_slice, e);
 
     (void)s, (void)c;
-    m->has_more = rc > 0;
+    m->has_more_slices = rc > 0;
     return rc < 0 ? rc : run_write(&j->run, e);
 }
 
@@ -153,59 +192,77 @@ int job_memory_fit(struct job *j, struct err *e)
 
     if (m == NULL || m->fits)
         return 0;
-
-    int64_t now = clock_mono_ms(j->config.clock);
     if (m->spilling == NULL) {
-        m->fits = find_overflowing(j) == NULL;
+        m->fits = fits_in_claim(j);
         if (m->fits)
             return 0;
-    }
-    note_work(m, now);
-    m->lagging_until = now + LAGGING_MS;
-    memory_budget_tick();
-    renew(j, now);
-    if (m->spilling == NULL) {
+        pthread_mutex_lock(&large_load_lock);
+        renew_as_lagging(j);
         m->spilling = find_overflowing(j);
-        m->is_first = true;
+        renew_as_lagging(j);
+        pthread_mutex_unlock(&large_load_lock);
+        m->is_first_slice = true;
         return 1;
     }
+    renew_as_lagging(j);
 
-    struct job_transaction t = {.now = j->now, .write = write_slice, .arg = j};
-    int rc = job_transact(j, &t, e);
+    int rc = spill_between_steps(j, (struct job_transaction){.write = write_stored_slice}, e);
     int aborted = job_abort(j, rc == 0 ? e : &(struct err){0});
 
-    m->is_first = rc != 0;
-    if (rc == 0 && !m->has_more)
+    m->is_first_slice = rc != 0;
+    if (rc == 0 && !m->has_more_slices)
         m->spilling = NULL;
     return rc != 0 ? rc : aborted != 0 ? aborted : 1;
 }
 
-bool job_memory_wants_step(const struct job *j)
+static int write_resident_slice(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
-    return j->memory != NULL && j->run.memory.spills;
+    struct run *r = &((struct job *)arg)->run;
+    int rc = 0;
+
+    (void)s, (void)c;
+    for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
+        if (r->ops[i]->type->spill != NULL)
+            rc = r->ops[i]->type->flush(r->ops[i], e);
+    return rc != 0 ? rc : run_write(r, e);
 }
 
-void job_memory_begin_step(struct job *j)
+// This is no step, in which the clock would advance watermarks and so make later records late.
+int job_memory_spill(struct job *j, struct err *e)
+{
+    if (j->memory == NULL || !j->run.memory.spills)
+        return 0;
+    j->run.memory.spills = false;
+
+    int rc = spill_between_steps(j, (struct job_transaction){.write = write_resident_slice}, e);
+    if (rc == 0)
+        run_release_written(&j->run);
+    return rc;
+}
+
+size_t job_memory_begin_step(struct job *j)
 {
     struct job_memory *m = j->memory;
 
     if (m == NULL)
-        return;
+        return SIZE_MAX;
 
     int64_t now = clock_mono_ms(j->config.clock);
-    m->only_spills = j->run.memory.spills && j->in.merge.n == 0;
-    j->run.memory.spills = false;
-    if (!m->only_spills)
-        note_work(m, now);
-    if (!m->only_spills && (j->sealed.was_full || inputs_lag(&j->in) >= BACKLOG_RECORDS))
+    bool spills = j->run.memory.spills;
+
+    j->run.memory.spills = j->run.memory.only_spills = false;
+    note_work(m, now);
+    if (j->sealed.was_full || inputs_lag(&j->in) >= BACKLOG_RECORDS)
         m->lagging_until = now + LAGGING_MS;
     memory_budget_tick();
     renew(j, now);
     // State that is not evicted yet must not fill the step, or that would take only a few records.
     int64_t held = (int64_t)run_held(&j->run), excess = max_i64(held - m->limits.cache, 0);
-    int64_t step = min_i64(m->limits.step + excess, held + m->limits.growth);
+    int64_t growth = spills ? SPILLING_GROWTH : m->limits.growth;
+    int64_t step = min_i64(m->limits.step + excess, held + growth);
 
     j->run.memory.step = (size_t)min_i64(step, m->ceiling.step);
+    return spills ? 0 : LENT_BYTES_MAX;
 }
 
 static bool holds_too_much(const struct job *j)
@@ -213,7 +270,7 @@ static bool holds_too_much(const struct job *j)
     return run_held(&j->run) > j->run.memory.cache + EXCESS_BYTES;
 }
 
-// Returns true if the job needs a step, to spill what it cannot evict.
+// Returns true if the job needs another turn, to spill what it cannot evict.
 static bool shrink(struct job *j, bool is_idle)
 {
     struct job_memory *m = j->memory;
@@ -232,9 +289,11 @@ static bool shrink(struct job *j, bool is_idle)
 static void release(struct job *j)
 {
     struct job_memory *m = j->memory;
+    // With ticks or parked records, an abort can cause a step, which would advance watermarks.
+    bool may_abort = j->ready && j->state == JOB_RUNNING && j->n_ticks == 0 && j->parking.count == 0;
 
     m->has_released = true;
-    if (m->peak > LARGE_BYTES && j->ready && j->state == JOB_RUNNING && !holds_too_much(j)) {
+    if (m->peak > LARGE_BYTES && may_abort && !holds_too_much(j)) {
         m->peak = 0;
         (void)!job_abort(j, &(struct err){0}); // after an error, the next turn gets ready again
     }
@@ -248,11 +307,11 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
     struct job_memory *m = j->memory;
     int64_t now = clock_mono_ms(j->config.clock);
 
-    if (m->only_spills)
-        m->has_released = j->run.memory.spills; // the last such step has more to release
+    if (j->run.memory.only_spills) // that is no work, and the last slice leaves more to release
+        m->has_released = j->run.memory.spills;
     else if (worked)
         note_work(m, now);
-    m->only_spills = false;
+    j->run.memory.only_spills = false;
     if (run_held(&j->run) > m->peak)
         m->peak = run_held(&j->run);
     if (job_has_sealed_step(j))
@@ -267,7 +326,7 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
     if (releases)
         release(j);
     if (releases || spills)
-        return 0; // the next turn reports the new use, or takes the step
+        return 0; // the next turn reports the new use, or spills
     if (now < m->lagging_until)
         return m->lagging_until - now;
     return now < m->steady_until ? m->steady_until - now : JOB_WAIT_MS_MAX;

@@ -9,10 +9,10 @@
 //   STEADY     30 s without work                              free pages, buffers   IDLE
 //   IDLE       a step begins, or a turn works                                       STEADY
 //   any        the share has shrunk                           evict down to it      the same
-//   any        resident state (state_blocks.h) stays above    spill it, in steps    the same
-//              the share                                      that need no record
-//   STEADY     the stored resident state is too large to load ask again; then       LAGGING
-//                                                             spill it from disk
+//   any        resident state (state_blocks.h) stays above    spill it, in small    the same
+//              the share                                      steps or between them
+//   STEADY     the stored resident state is too large to load renew, and try again; LAGGING
+//                                                             else spill from disk
 //
 // No step runs before the stored state fits. Each slice that is spilled is a transaction which
 // leaves valid state, so a crash or a stop may come between any two.
@@ -41,9 +41,11 @@ void job_memory_close(struct job *j);
 // Before a step: spills a slice of stored state that is too large to load. Returns 1 if the job
 // must be turned again instead of taking the step.
 int job_memory_fit(struct job *j, struct err *e) LEAT_CHECKED;
-// Tests whether the job needs a step to spill state, even without records.
-bool job_memory_wants_step(const struct job *j);
-void job_memory_begin_step(struct job *j);
+// In a turn without a step: spills a slice of the resident state that exceeds the share, if there
+// is any. After an error, the caller aborts.
+int job_memory_spill(struct job *j, struct err *e) LEAT_CHECKED;
+// Returns the most memory that the step may borrow from the page cache and the write queue.
+size_t job_memory_begin_step(struct job *j);
 // Returns the milliseconds after which the job needs another turn, to give memory back.
 int64_t job_memory_end_turn(struct job *j, bool worked);
 

@@ -181,8 +181,8 @@ static int wishes(struct job *j, struct step_wish *w, struct err *e)
 
     *w = (struct step_wish){.record = j->in.merge.n > 0,
                             .retry = retry <= j->parking.now || j->just_promoted || must_act(j),
-                            .closing = run_time_is_due(j->time, job_clock(j)) ||
-                                       job_deadlines_are_due(j) || job_memory_wants_step(j),
+                            .closing =
+                                run_time_is_due(j->time, job_clock(j)) || job_deadlines_are_due(j),
                             .released = released,
                             .unplaced = inputs_unplaced(&j->in),
                             .since_commit_ms =
@@ -672,9 +672,12 @@ static bool awaits_events(const struct job *j)
 // Handles a turn that has no reason for a step.
 static int idle(struct job *j, struct err *e)
 {
-    j->nothing_left = !job_deadlines_are_waiting(j);
+    int rc = job_memory_spill(j, e);
 
-    int rc = j->mode.idle != NULL ? j->mode.idle(j, e) : 0;
+    if (rc != 0)
+        return fail(j, rc, e);
+    j->nothing_left = !job_deadlines_are_waiting(j);
+    rc = j->mode.idle != NULL ? j->mode.idle(j, e) : 0;
     if (rc == 1)
         j->outcome = STEP_REPEAT_INPUTS;
     return rc < 0 ? rc : 0;

@@ -27,6 +27,8 @@ size_t operator_load_limit(const struct operator *o);
 size_t operator_spill_limit(const struct operator *o);
 // Reports that the flush has left a part of what it should spill to the next one.
 void operator_spills_more(struct operator *o);
+// Tests whether the operator is writing between steps, when it must leave results as they are.
+bool operator_only_spills(const struct operator *o);
 // Tests whether the running flush belongs to one record, and is undone if that record fails.
 // Another flush follows before the commit.
 bool operator_flush_may_be_undone(const struct operator *o);

@@ -316,3 +316,9 @@ void operator_spills_more(struct operator *o)
 {
     (void)o;
 }
+
+bool operator_only_spills(const struct operator *o)
+{
+    (void)o;
+    return false;
+}

@@ -571,7 +571,7 @@ static void forget(struct run *r)
     r->closing = r->nested = false;
 }
 
-static void release_written(struct run *r)
+void run_release_written(struct run *r)
 {
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->dirty = false;
@@ -585,7 +585,7 @@ static void release_written(struct run *r)
 void run_spilled(struct run *r)
 {
     outputs_spilled(&r->out);
-    release_written(r);
+    run_release_written(r);
     r->view_changes = 0;
     r->knows_view_time = false;
     r->views_full = false;
@@ -595,7 +595,7 @@ void run_committed(struct run *r)
 {
     outputs_committed(&r->out);
     r->overrun.known = r->overrun.met = false;
-    release_written(r);
+    run_release_written(r);
 }
 
 void run_aborted(struct run *r)

@@ -112,6 +112,7 @@ struct run_memory {
     size_t outputs; // a step with this many bytes to publish ends early too; 0: no limit
     bool is_shared; // the limits follow from a share of the server's budget alone
     bool spills;    // resident state exceeds `cache`, and another flush would spill some of it
+    bool only_spills; // this turn writes state between steps, which must change no result
 };
 
 struct run {
@@ -284,6 +285,8 @@ size_t run_held(const struct run *r);
 bool run_is_full(const struct run *r);
 // After a commit, has the operators give back the memory that exceeds memory.cache.
 void run_shrink(struct run *r);
+// Has the operators free what they have written, and evict down to memory.cache.
+void run_release_written(struct run *r);
 // Frees memory as a commit does, when all is written and the step continues. An abort remains
 // possible.
 void run_spilled(struct run *r);

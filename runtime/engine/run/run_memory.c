@@ -92,6 +92,11 @@ void operator_spills_more(struct operator *o)
     o->run->memory.spills = true;
 }
 
+bool operator_only_spills(const struct operator *o)
+{
+    return o->run->memory.only_spills;
+}
+
 bool operator_flush_may_be_undone(const struct operator *o)
 {
     return o->run->sp;

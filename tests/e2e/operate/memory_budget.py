@@ -329,6 +329,36 @@ class LargeState(Case):
         self.assertEqual(self.finish(s), self.expected)
 
 
+class Spilling(Case):
+    def test_an_idle_job_spills_without_advancing_its_watermark(self) -> None:
+        s = self.server("-t", "in=1", "--memory", "2GiB", fail="soon_idle")
+        source = PADDED.replace("idle = false", 'idle = "100ms"')
+        jobs = {name: source + RESIDENT[name] for name in ("timers", "sessions_in_a_table", "join")}
+        s.args += write_jobs(s, jobs)
+        s.start()
+        s.produce("in", *({"id": i, "v": 1, "ts": LargeState.time(0)} for i in range(2500)))
+        before = [s.settled(name)["watermark"] for name in jobs]
+        until("they have spilled", lambda: max(metric(s, "leat_job_memory_bytes")) < 16 * MIB, 300)
+        self.assertEqual([s.settled(name)["watermark"] for name in jobs], before)
+
+    def test_a_backlog_of_new_timers_does_not_outrun_the_spill(self) -> None:
+        keys = 120_000
+        s = self.server("-t", "in=1", "--memory", "128MiB")
+        s.start()
+        s.produce("in", *({"id": i, "ts": LargeState.time(0)} for i in range(keys)))
+        s.terminate()
+        code = """from "in" { time = "ts", idle = false } :by "id" :process {
+          on = function(_, ctx) ctx:timer("t", ctx.time + 1000) end,
+          timer = function() return { id = 0 } end } :by "id" :aggregate { n = count() } :into "t"
+          query "n" { one = true, sql = "select total(n) as n from t" }"""
+        s.args += [s.file("j.lua", f'job "j" {{ commit = {{ every = "1h" }} }}\n{code}')]
+        s.start()
+        s.settled("j")
+        print(mib_of(s, "VmHWM"))
+        s.produce("in", {"id": 0, "ts": LargeState.time(5000)})
+        until("all have fired", lambda: s.get("/q/j/n").json["n"] >= keys - 1, 300)
+
+
 class Replay(Case):
     def test_a_commit_that_closed_part_of_a_window_is_in_doubt(self) -> None:
         s = self.server("-t", "in=1", "-t", "out=1", "--memory", "16MiB")
