@@ -290,7 +290,8 @@ static void release(struct job *j)
 {
     struct job_memory *m = j->memory;
     // With ticks or parked records, an abort can cause a step, which would advance watermarks.
-    bool may_abort = j->ready && j->state == JOB_RUNNING && j->n_ticks == 0 && j->parking.count == 0;
+    bool may_abort =
+        j->ready && j->state == JOB_RUNNING && j->n_ticks == 0 && j->parking.count == 0;
 
     m->has_released = true;
     if (m->peak > LARGE_BYTES && may_abort && !holds_too_much(j)) {

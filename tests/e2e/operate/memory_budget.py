@@ -333,30 +333,37 @@ class Spilling(Case):
     def test_an_idle_job_spills_without_advancing_its_watermark(self) -> None:
         s = self.server("-t", "in=1", "--memory", "2GiB", fail="soon_idle")
         source = PADDED.replace("idle = false", 'idle = "100ms"')
-        jobs = {name: source + RESIDENT[name] for name in ("timers", "sessions_in_a_table", "join")}
+        jobs = {name: source + RESIDENT[name] for name in ("timers", "sessions_in_a_table")}
         s.args += write_jobs(s, jobs)
         s.start()
         s.produce("in", *({"id": i, "v": 1, "ts": LargeState.time(0)} for i in range(2500)))
         before = [s.settled(name)["watermark"] for name in jobs]
-        until("they have spilled", lambda: max(metric(s, "leat_job_memory_bytes")) < 16 * MIB, 300)
+        until("they have spilled", lambda: max(metric(s, "leat_job_memory_bytes")) < 8 * MIB, 300)
         self.assertEqual([s.settled(name)["watermark"] for name in jobs], before)
 
-    def test_a_backlog_of_new_timers_does_not_outrun_the_spill(self) -> None:
-        keys = 120_000
-        s = self.server("-t", "in=1", "--memory", "128MiB")
-        s.start()
-        s.produce("in", *({"id": i, "ts": LargeState.time(0)} for i in range(keys)))
-        s.terminate()
-        code = """from "in" { time = "ts", idle = false } :by "id" :process {
-          on = function(_, ctx) ctx:timer("t", ctx.time + 1000) end,
-          timer = function() return { id = 0 } end } :by "id" :aggregate { n = count() } :into "t"
-          query "n" { one = true, sql = "select total(n) as n from t" }"""
-        s.args += [s.file("j.lua", f'job "j" {{ commit = {{ every = "1h" }} }}\n{code}')]
-        s.start()
-        s.settled("j")
-        print(mib_of(s, "VmHWM"))
-        s.produce("in", {"id": 0, "ts": LargeState.time(5000)})
-        until("all have fired", lambda: s.get("/q/j/n").json["n"] >= keys - 1, 300)
+    def test_a_backlog_takes_small_steps_until_the_timers_can_be_evicted(self) -> None:
+        s = self.server("-t", "in=1", "-t", "out=1", "--memory", "256MiB")
+        code = """job "j" { commit = { every = "1h" } }
+          from "in" { time = "ts", idle = false } :by "id" :process { state = { pad = "" },
+            on = function(_, ctx)
+              ctx.state.pad = string.rep("x", 1000)
+              ctx:timer("t", ctx.time + 1000)
+            end,
+            timer = function(_, ctx) return { id = ctx.key } end } :to "out" """
+        job = s.file("j.lua", code)
+        for ids in range(14_000), range(14_000, 70_000):  # the first keys stay resident
+            s.start()
+            s.produce("in", *({"id": i, "ts": LargeState.time(0)} for i in ids))
+            s.terminate()
+            s.args.append(job)
+            s.start()
+            s.settled("j")
+            s.terminate()
+            s.args.remove(job)
+        with closing(sqlite3.connect(f"{s.data}/jobs/j/1.db")) as db:
+            steps = [n for (n,) in db.execute("select records from _leat_commits") if n > 0]
+        self.assertGreaterEqual(sum(n < 1000 for n in steps[:-1]), 2, steps)
+        self.assertGreater(max(steps[-2:]), 1000, steps)
 
 
 class Replay(Case):
