@@ -151,7 +151,7 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
             run_shrink(&j->run);
         if (releases || j->run.out.bytes.cap / 2 > j->run.memory.outputs)
             outputs_release(&j->run.out);
-        decode_ahead_trim(j->in.scout);
+        decode_ahead_release(j->in.scout);
     }
     if (releases) {
         m->has_released = true;

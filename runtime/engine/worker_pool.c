@@ -5,12 +5,16 @@
 
 #include <sched.h>
 #include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "runtime/base/assert.h"
 #include "runtime/base/cpu_count.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/thread_start.h"
+
+enum { WORKER_NICENESS = 5 }; // as for a background rebuild, whose tasks workers also run
 
 enum pool_task_state { POOL_TASK_IDLE, POOL_TASK_QUEUED, POOL_TASK_RUNNING };
 
@@ -41,12 +45,19 @@ static void pool_task_move(struct pool_task *t, enum pool_task_state from, enum 
     atomic_store(&t->state, (int)to); // the owner may free an idle task at once
 }
 
+// A worker inherits the priority of whichever job starts it, so it goes by the main thread's. With
+// SCHED_BATCH it does not preempt the job that has woken it. Both are hints, which may be denied.
+static void lower_worker_priority(void)
+{
+    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, (id_t)getpid()) + WORKER_NICENESS);
+    (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
+}
+
 static void *pool_worker_main(void *arg)
 {
     int worker = (int)((pthread_t *)arg - workers.threads);
 
-    // A worker that wakes up must not preempt the job that has woken it. That is only a hint.
-    (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
+    lower_worker_priority();
     pthread_mutex_lock(&workers.lock);
     while (!workers.is_ending) {
         struct link *l = list_pop(list_empty(&workers.urgent) ? &workers.usual : &workers.urgent);

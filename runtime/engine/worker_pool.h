@@ -5,7 +5,7 @@
 //
 // A task is work that its job could do as well, and a job takes back what no worker has started. So
 // a job never waits in the queue, and a job that keeps all workers busy cannot starve another. The
-// queue is first in, first out, and each job bounds the number of its tasks.
+// queue is first in, first out, urgent tasks first, and each job bounds the number of its tasks.
 //
 //   state     the task's owner                     a worker
 //   IDLE      reads and writes it; submits: QUEUED
@@ -13,7 +13,8 @@
 //   RUNNING   may wait                             returns from `run`: IDLE
 //
 // There is one worker fewer than the process has cores, since the job's thread works too. A worker
-// is started when a task finds none idle, and all end when the last job leaves.
+// is started when a task finds none idle, and all end when the last job leaves. Workers have the
+// lowered priority of a background rebuild, so they yield to the broker, queries and live jobs.
 #ifndef LEAT_ENGINE_WORKER_POOL_H
 #define LEAT_ENGINE_WORKER_POOL_H
 

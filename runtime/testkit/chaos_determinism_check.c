@@ -157,6 +157,7 @@ static const struct operator_type *const *faulty_operators(struct laws *l)
         t = arena_alloc(&l->base, sizeof *t);
         *t = (struct faulty_type){.type = *real, .real = real, .fault = &l->fault};
         t->type.process = faulty_process;
+        t->type.is_parallel = false; // the fault changes while the job runs
         types[i] = &t->type;
     }
     return types;

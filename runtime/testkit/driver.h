@@ -140,7 +140,7 @@ struct driver_config {
     int64_t crash_at;      // the job dies at this crash point and is started again; 0: it does not
     int64_t cut_at;        // a step ends after this record, counted from 1; 0: nowhere
     bool cut_each;         // a step ends after every record
-    bool scouted;          // all input is decoded on a second thread
+    bool scouted;          // the job leaves all that it can to the worker pool
     struct flight *flight; // as struct job_config; NULL: none
     struct commit_gate *commit_gate; // as in job_config
     struct job_mode mode;            // as in job_config

@@ -107,6 +107,7 @@ static const struct operator_type *const *timed_types(struct stopwatch *w, struc
 
         *t = (struct timed_type){.type = *inner, .inner = inner, .watch = w};
         t->type.process = timed_process;
+        t->type.is_parallel = false; // all operators share the stopwatch
         t->type.watermark = inner->watermark != NULL ? timed_watermark : NULL;
         t->type.settle = inner->settle != NULL ? timed_settle : NULL;
         t->type.flush = inner->flush != NULL ? timed_flush : NULL;

@@ -38,6 +38,7 @@ struct flight {
     uint32_t phase;
     uint32_t alone; // the record runs as a suspect, and a crash has been counted in advance
     struct flight_id id;
+    // Older releases know only the first one, which must stay where it is.
     struct flight_worker workers[FLIGHT_WORKERS_MAX];
 };
 

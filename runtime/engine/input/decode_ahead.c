@@ -36,7 +36,7 @@ struct decode_ahead {
     const struct input_source *inputs;
     struct stateless_start **starts; // by source; NULL where there is none
     int n_sources;
-    // By worker, then by source. NULL until the first prefetch, since most jobs never lag.
+    // By worker, then by source. NULL until a prefetch needs it, since most jobs never lag.
     struct decode_ahead_source *sources;
     struct flight *page;
     struct input_prefetch *unused; // the dropped and the spare ones
@@ -136,6 +136,20 @@ static void equip_workers(struct decode_ahead *s)
     }
 }
 
+static void unequip_workers(struct decode_ahead *s)
+{
+    ASSERT(s->bytes == 0 && s->unused == NULL);
+    for (int k = 0; s->sources != NULL && k < worker_pool_size() * s->n_sources; k++) {
+        if (k % s->n_sources == 0)
+            schemas_free(s->sources[k].input->schemas);
+        start_worker_free(s->sources[k].start);
+        arena_deinit(&s->sources[k].scratch);
+        heap_free(s->sources[k].input);
+    }
+    heap_free(s->sources);
+    s->sources = NULL;
+}
+
 // Frees the unused prefetches that no worker has, except for `keep` of them.
 static void free_unused(struct decode_ahead *s, int keep)
 {
@@ -155,21 +169,13 @@ void decode_ahead_free(struct decode_ahead *s)
 {
     if (s == NULL)
         return;
-    ASSERT(s->bytes == 0);
     for (struct input_prefetch *l = s->unused; l != NULL; l = l->later)
         worker_pool_wait(&l->task);
     free_unused(s, 0);
-    for (int k = 0; s->sources != NULL && k < worker_pool_size() * s->n_sources; k++) {
-        if (k % s->n_sources == 0)
-            schemas_free(s->sources[k].input->schemas);
-        start_worker_free(s->sources[k].start);
-        arena_deinit(&s->sources[k].scratch);
-        heap_free(s->sources[k].input);
-    }
+    unequip_workers(s);
     for (int i = 0; i < s->n_sources; i++)
         stateless_start_free(s->starts[i]);
     worker_pool_leave();
-    heap_free(s->sources);
     heap_free(s->starts);
     heap_free(s);
 }
@@ -266,4 +272,11 @@ void decode_ahead_trim(struct decode_ahead *s)
 {
     if (s != NULL)
         free_unused(s, 0);
+}
+
+void decode_ahead_release(struct decode_ahead *s)
+{
+    decode_ahead_trim(s);
+    if (s != NULL && s->bytes == 0 && s->unused == NULL)
+        unequip_workers(s);
 }

@@ -11,13 +11,15 @@
 // Most of an event is of no use to a job that applies the start's result, and moving it between
 // cores costs as much as a cheap operator. So a worker leaves it out if it can be decoded again
 // without a schema registry. The job does that for a record that fails, or that it runs itself.
+// Until then the event has its place, times and key, but no value or headers.
 //
 // The job's results cannot depend on the workers, which only precompute what the job would compute:
 //
-//   - A worker reads only the prefetch and the plan. The job checks whatever depends on the clock
-//     or on earlier records when it takes an entry, and takes the entries in its own order.
+//   - A worker reads only the prefetch, the plan and the schemas that the job has shared
+//     (schema_cache.h). The job checks whatever depends on the clock or on earlier records when it
+//     takes an entry, and takes the entries in its own order.
 //   - A worker reports no errors. It leaves the record or the batch to the job, which then hits
-//     the error itself.
+//     the error itself. It may log a warning about a record that the job has yet to reach.
 //   - The job never waits. Where the entries end, it continues by itself and sends the worker on to
 //     the next prefetch. So the threads share the work, however many cores there are.
 //   - A prefetch holds only what `fetch` would return at its offset. The job uses it if that is
@@ -128,6 +130,9 @@ void decode_ahead_cancel(struct input_prefetch *l);
 void decode_ahead_drop(struct input_prefetch *l);
 // Frees the memory of unused prefetches. `s` may be NULL.
 void decode_ahead_trim(struct decode_ahead *s);
+// Like decode_ahead_trim. If no prefetch is left, it also frees the operators and decoders of each
+// worker, whose buffers are as large as the largest record that they have seen.
+void decode_ahead_release(struct decode_ahead *s);
 
 // --- decode_ahead_batches.c ---
 

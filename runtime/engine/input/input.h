@@ -23,7 +23,7 @@ struct input_scouted {
     const struct decoded_entry *const *link; // leads to the next note; NULL: no more are taken
     size_t n_taken, n_notes;              // notes of `load`: those taken, and those known of
     const char *cached; // the end of what has been asked into this core's cache
-    bool lacks_event;   // the head's `event` has only its time, until input_complete_event
+    bool lacks_event;   // the head's `event` has no value or headers until input_complete_event
     int64_t near;       // the input_raw.near with which that time was accepted
     const struct decoded_entry *note;        // the note with the event of `record`, or NULL
 };
@@ -137,7 +137,7 @@ struct inputs {
     const struct suspect *suspect;
     struct decode_ahead *scout;                 // NULL: the job has none
     int64_t n_scouted;                   // how many events have come from the pool
-    bool is_past_crash;                  // the job has read up to suspect.scouted
+    bool is_past_crash;                  // the job has read up to all of suspect.scouted
     size_t fetch_bytes;                  // how much one partition fetches at a time
     size_t bytes_max;                    // how much all partitions fetch together
     bool decodes_ahead;                  // there is memory for prefetches
@@ -204,6 +204,8 @@ struct input_raw {
 // which input_awaits holds.
 int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                  struct err *e) LEAT_CHECKED;
+// Sets what an event has without decoding: its place in the log, its timestamp and its key.
+void input_identify(const struct input_source *s, const struct input_raw *raw, struct event *ev);
 // Sets the event's value to a row of a Debezium source. Fails like plan_source_scan.
 int input_scan_row(const struct input_source *s, struct bytes row, struct arena *a,
                    struct event *ev, struct err *e) LEAT_CHECKED;

@@ -226,9 +226,8 @@ bool input_take_event(struct inputs *in, struct input_part *p, const struct inpu
     if (n->event != NULL) {
         p->event = *n->event;
     } else {
+        input_identify(&in->sources[p->source], raw, &p->event); // overrun.h names it by these
         p->event.time = n->event_time;
-        p->event.change = NULL;
-        p->event.view.is_altered = false;
     }
     p->event.view.arena = raw->arena;
     in->n_scouted++;

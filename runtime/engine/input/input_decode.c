@@ -261,12 +261,11 @@ static int64_t timestamp_of(const struct input_source *s, const struct input_raw
     return is_dated_here && t > raw->now && t - raw->now > p->ahead_ms ? raw->now : t;
 }
 
-int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
-                 struct err *e)
+inline void input_identify(const struct input_source *s, const struct input_raw *raw,
+                           struct event *ev)
 {
     const struct batch_record *r = raw->record;
     int64_t timestamp = timestamp_of(s, raw);
-    int rc;
 
     *ev = (struct event){
         .topic = s->topic_name,
@@ -277,7 +276,14 @@ int input_decode(const struct input_source *s, const struct input_raw *raw, stru
         .key = {.type = value_of_key(r->key).type, .s = r->key}, // a copy would stall (token_set)
         .key_raw = r->key,
     };
-    rc = decode(s, raw, ev, e);
+}
+
+int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
+                 struct err *e)
+{
+    input_identify(s, raw, ev);
+
+    int rc = decode(s, raw, ev, e);
     if (input_awaits(rc))
         return rc;
     if (rc != 0 && class_of(rc) == 0) // a malformed batch that passed its CRC

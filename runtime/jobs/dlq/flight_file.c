@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stddef.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -10,6 +11,11 @@
 #include "runtime/base/heap.h"
 
 enum { PAGE_BYTES = 4096 };
+
+_Static_assert(sizeof(struct flight) <= PAGE_BYTES, "the crash marker fits its file");
+_Static_assert(offsetof(struct flight, workers[0].is_busy) == 48 &&
+                   offsetof(struct flight, workers[0].end) == 56,
+               "the crash marker of an older release can be read");
 
 static int map(const char *path, struct flight **out, struct err *e)
 {

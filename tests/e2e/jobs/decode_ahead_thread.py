@@ -30,7 +30,7 @@ from tests.crash.determinism import Job, compare, outputs_of, tables, topics
 from tests.support.avro_records import Registry, encode, field, framed, record
 from tests.support.raw_kafka import batch
 from tests.support.runner import needs_test_build
-from tests.support.server import Server, leat, main
+from tests.support.server import Server, leat, main, until
 
 SEED = int(os.environ.get("LEAT_SEED", "1"))
 RECORDS = 3000
@@ -69,6 +69,12 @@ JSON_JOBS = {
         rest :set { seen = "$now > 0" } :to "tree.rest"
         input :by "site" :dedupe { by = "price * n", within = "1h" } :to "tree.first"
         input :select { "more", "n" } :to("tree.low", { format = "msgpack" }) """,
+    "clock": """local input = from "in" :where "n == 1"
+        input :to("clock.key", { key = "text($now > 0)" })
+        input :to("clock.header", { headers = { started = "$now > 0" } })
+        input :by "text($now > 0)" :to "clock.by"
+        local started = input:split "$now > 0"
+        started :to "clock.split" """,
     "lua": """local input = from "in" { time = function(r) return r.at end }
         input :map(function(r) return { site = r.site, n = r.n + 1 } end) :to "lua.out"
         input :where "n > 2" :to "lua.many" """,
@@ -194,6 +200,12 @@ class Json(Case):
                         len(made["chosen: table _leat_parked"]))
 
 
+def nice_of_workers(server: Server) -> list[int]:
+    threads = Path(f"/proc/{server.process.pid}/task").glob("*/comm")
+    return [os.getpriority(os.PRIO_PROCESS, int(name.parent.name)) for name in threads
+            if name.read_text() == "job-worker\n"]
+
+
 class Workers(Case):
     def send(self, server: Server) -> None:
         with server.connect() as c:
@@ -207,13 +219,6 @@ class Workers(Case):
         job = 'from "in" { idle = false } :select { twice = "n * 2" } :to "out"'
         self.fill({"a": job, "b": job.replace('"out"', '"other"')}, partitions, self.send)
 
-    def workers_after_all_records(self) -> int:
-        with self.server("") as server:
-            for job in self.jobs:
-                server.wait_job(job.name, lambda j: j["records_in"] == self.committed)
-            threads = Path(f"/proc/{server.process.pid}/task").glob("*/comm")
-            return sum(name.read_text() == "job-worker\n" for name in threads)
-
     @needs_test_build
     def test_many_partitions_are_decoded_ahead(self) -> None:
         self.fill_with(RECORDS, 75)
@@ -222,7 +227,44 @@ class Workers(Case):
     @needs_test_build
     def test_a_job_without_a_backlog_starts_no_worker(self) -> None:
         self.fill_with(40, 1)
-        self.assertEqual(self.workers_after_all_records(), 0)
+        with self.server("") as server:
+            for job in self.jobs:
+                server.wait_job(job.name, lambda j: j["records_in"] == self.committed)
+            self.assertEqual(nice_of_workers(server), [])
+
+    @needs_test_build
+    def test_workers_yield_to_the_other_threads(self) -> None:
+        self.fill_with(RECORDS, 1)
+        lowered = min(os.getpriority(os.PRIO_PROCESS, 0) + 5, 19)
+        with self.server("always") as server:
+            until("all workers have lowered their priority",
+                  lambda: nice_of_workers(server) == [lowered] * self.workers)
+
+    @needs_test_build
+    def test_a_job_that_loses_and_regains_its_memory_has_the_same_results(self) -> None:
+        self.fill_with(RECORDS, 2)
+        compare("with a changing share", self.outcome("never")[0],
+                self.outcome("always", fail="erratic_memory")[0])
+
+    @needs_test_build
+    def test_an_endless_statement_parks_its_own_record(self) -> None:
+        self.committed, self.partitions = 200, 1
+        self.fill({"slow": """table "seen" "n integer primary key"
+            from "in" :where "n >= 0" :map(function(r, ctx)
+              if r.n == 10 then
+                ctx.db:sql [[insert into seen with recursive c(x) as
+                  (select 1 union all select x + 1 from c) select x from c where x < 0]]
+              end
+              return r
+            end) :to "out" """}, 1, self.send)
+        server = self.server("always")
+        server.env["LEAT_CALL_MS"] = "500"
+        with server:
+            server.wait_job("slow", lambda j: j["parked"] > 0)
+            server.settled("slow")
+        with closing(sqlite3.connect(self.folder / "data/jobs/slow/1.db")) as db:
+            self.assertEqual(db.execute('select "offset", class from _leat_parked').fetchall(),
+                             [(10, "budget")])
 
 
 class Avro(Case):

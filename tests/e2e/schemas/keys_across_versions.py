@@ -144,7 +144,7 @@ class NewerWriters(unittest.TestCase):
                              self.server.get("/metrics").body, re.M)[1])
 
     def await_decode_ahead(self, key):
-        """Sends the key until the decode-ahead thread has decoded it."""
+        """Sends the key until a worker of the pool has decoded it."""
         if BUILD == "release":
             self.skipTest(OTHER_BUILD)
         before = self.decoded_ahead()
