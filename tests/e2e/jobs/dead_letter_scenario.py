@@ -52,7 +52,7 @@ def value_of(no: int, kind: str | None) -> str:
 class Unattended(unittest.TestCase):
     def setUp(self) -> None:
         self.server = Server("--topic=readings=1", "--topic=accepted=3", "--topic=dead=1",
-                             env={"LEAT_FAIL": "lua_call=kill#deadly"})
+                             env={"LEAT_FAIL": "lua_call=kill#deadly,plain_early_calls"})
         self.addCleanup(self.server.close)
         self.server.args.append(self.server.file("night.lua", JOB))
         self.server.start()

@@ -87,8 +87,19 @@ class Poison(unittest.TestCase):
 
     def test_each_ends_the_process_three_times(self):
         self.given_records()
-        self.server.env = {"LEAT_FAIL": "lua_call=kill#deadly"}
+        # All calls run on the job's thread, since a crash on a worker names no record.
+        self.server.env = {"LEAT_FAIL": "lua_call=kill#deadly,plain_early_calls"}
         self.assertEqual(self.deaths(), 3 * len(POISON))
+        self.expect_only_poison_parked()
+
+    def test_a_crash_on_a_worker_parks_no_other_record(self):
+        self.given_records()
+        self.server.env = {"LEAT_FAIL": "lua_call=kill#deadly", "LEAT_SCOUT": "always",
+                           "LEAT_WORKERS": "4"}
+        self.assertGreater(self.deaths(), 3 * len(POISON))
+        self.expect_only_poison_parked()
+
+    def expect_only_poison_parked(self):
         rows = json.loads(self.dlq("list", "--json"))
         self.assertEqual(sorted((r["value"]["n"], r["class"]) for r in rows),
                          [(n, "crash") for n in POISON])
