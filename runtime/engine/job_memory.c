@@ -281,7 +281,7 @@ static bool shrink(struct job *j, bool is_idle)
         run_shrink(&j->run);
     if (is_idle || j->run.out.bytes.cap / 2 > j->run.memory.outputs)
         outputs_release(&j->run.out);
-    decode_ahead_trim(j->in.scout);
+    decode_ahead_release(j->in.scout);
     if (m->has_asked || !j->run.memory.is_shared || !holds_too_much(j))
         return false;
     return m->has_asked = j->run.memory.spills = true;
