@@ -5,11 +5,12 @@ import json
 import os
 import re
 import sqlite3
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from tests.support import kafka_test_cluster
-from tests.support.kafka_fault_proxy import Fields, Proxy
+from tests.support.kafka_fault_proxy import Call, Fields, Proxy
 from tests.support.raw_kafka import TRANSACTIONAL, batch
 from tests.support.server import Server, leat, until
 
@@ -152,3 +153,44 @@ def job_with(options: str = "", more: str = "", note: str = "nil") -> str:
 
 def records(numbers: Iterable[int], **fields: object) -> list[tuple[bytes, bytes]]:
     return [(b"%d" % n, json.dumps({"n": n, **fields}).encode()) for n in numbers]
+
+
+@contextlib.contextmanager
+def holding(proxy: Proxy, *apis: str) -> Iterator[None]:
+    """Makes the proxy hold requests of these APIs until the `with` body ends. The body starts once
+    a request of each API is being held."""
+    held, released = set(), threading.Event()
+
+    def hook(call: Call) -> None:
+        # Do not hold a Fetch with a short max_wait_ms: a job uses such a Fetch to re-read and
+        # verify a single record.
+        if call.api != "Fetch" or call.request["max_wait_ms"] >= 100:
+            held.add(call.api)
+        released.wait()
+
+    try:
+        for api in apis:
+            proxy.on(api, hook)
+        until("requests are held", lambda: held == set(apis), WAIT_S)
+        yield
+    finally:
+        proxy.heal()
+        released.set()
+
+
+def rewrite(proxy: Proxy, api: str, partition: int, change: Callable[[Fields], None]) -> None:
+    def hook(call: Call) -> Fields:
+        answer = call.forward()
+        for topic in answer["responses" if api == "Fetch" else "topics"]:
+            for part in topic["partitions"]:
+                if part["partition_index"] == partition:
+                    change(part)
+        return answer
+
+    proxy.on(api, hook)
+
+
+def refuse(proxy: Proxy, api: str, partition: int, error: int) -> None:
+    nothing = ({"high_watermark": -1, "last_stable_offset": -1, "records": b""} if api == "Fetch"
+               else {"offset": -1})
+    rewrite(proxy, api, partition, lambda part: part.update(nothing, error_code=error))
