@@ -4,6 +4,7 @@
 #include "runtime/engine/input/decode_ahead.h"
 
 #include "runtime/base/diagnostic.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/input/input.h"

@@ -137,7 +137,8 @@ static void start_add_readers(struct stateless_start *s, struct run *r, int node
     for (int port = 0; port < OUT_PORTS; port++)
         for (int i = 0; i < r->ports[node * OUT_PORTS + port].n; i++) {
             struct run_route *job = &r->ports[node * OUT_PORTS + port].routes[i];
-            struct start_route to = {job, job->op->node, job->op->type, job->op, .port = port};
+            struct start_route to = {job, job->op->node, job->op->type, job->op,
+                                     .port = (enum plan_port)port};
             size_t at = s->n;
 
             to.is_inside = start_count_readers(to.node) <= *room && start_may_include(s, job->op);
