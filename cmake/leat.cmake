@@ -28,6 +28,10 @@ else()
     target_compile_definitions(leat_flags INTERFACE LEAT_TESTING=0)
     # A release does not depend on where it was built.
     target_compile_options(leat_flags INTERFACE -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+    # GCC would clear an event or a view with `rep stos`, which is several times slower than stores.
+    if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+        target_compile_options(leat_flags INTERFACE -mstringop-strategy=libcall)
+    endif()
 endif()
 if(LEAT_SANITIZE)
     target_compile_options(leat_flags INTERFACE
