@@ -94,8 +94,13 @@ __attribute__((target("sse4.2"))) static uint32_t run_sse(uint32_t reg, const ui
     uint64_t a = reg;
 
     for (; n >= JOIN_MIN && n >= 4096; n -= JOIN_MIN, p += JOIN_MIN) {
+        // The lanes are too short for the processor's own prefetching.
+        const uint8_t *next = n >= (size_t)2 * JOIN_MIN ? p + JOIN_MIN : p;
         uint64_t b = 0, c = 0;
-        for (int i = 0; i < LANE; i += 8) {
+
+#pragma GCC unroll 2
+        for (int i = 0; i < LANE; i += 8, next += 3 * sizeof a) {
+            __builtin_prefetch(next);
             a = _mm_crc32_u64(a, load_u64(p + i));
             b = _mm_crc32_u64(b, load_u64(p + LANE + i));
             c = _mm_crc32_u64(c, load_u64(p + 2 * LANE + i));
