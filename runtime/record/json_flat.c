@@ -62,6 +62,25 @@ INLINE const uint8_t *text_end(const uint8_t *p, const uint8_t *brace)
     return p + (unsigned)__builtin_ctz(stops);
 }
 
+// The scanner's speed is bound by one dependency chain: the end of each token is computed from the
+// bytes after the previous one. Records repeat their names, so each thread predicts the length of a
+// name from the lengths before it. The check is a branch, which the processor does not wait for.
+static _Thread_local uint8_t name_lengths[UINT8_MAX + 1];
+
+// Like text_end, for a name. `history` is a hash of the lengths of the record's earlier names.
+INLINE const uint8_t *name_end(const uint8_t *p, const uint8_t *brace, uint8_t *history)
+{
+    uint8_t *predicted = &name_lengths[*history];
+    size_t n = *predicted;
+
+    if (__builtin_expect((uint32_t)marks_at(p, brace, text_stops) << (31 - n) != 1U << 31, 0)) {
+        n = (size_t)(text_end(p, brace) - p);
+        *predicted = n % WINDOW;
+    }
+    *history = (uint8_t)(*history * 5 + n + 1);
+    return p + n;
+}
+
 // Returns the end of the number at p (digits and a fraction), or NULL if it is malformed. Only 16
 // bytes are examined, so the caller must check that a delimiter follows.
 INLINE const uint8_t *digits_end(const uint8_t *p, const uint8_t *brace)
@@ -110,13 +129,13 @@ INLINE void put_token(struct value *out, const uint8_t *p, const uint8_t *end)
 // after the field, or NULL, with nothing changed, if the fast path cannot read the field.
 INLINE const uint8_t *take_member(const uint8_t *before, const uint8_t *brace,
                                   const struct field_node *root, struct slots *slots,
-                                  struct members *members)
+                                  struct members *members, uint8_t *history)
 {
     const uint8_t *p = before + 1, *end;
 
     if (__builtin_expect(*p != '"', 0) && (*p != ' ' || *++p != '"'))
         return NULL;
-    end = text_end(++p, brace);
+    end = name_end(++p, brace, history);
     if (end[0] != '"' || end[1] != ':')
         return NULL;
 
@@ -149,8 +168,9 @@ INLINE size_t take_members(struct bytes raw, const struct field_node *root, stru
                            struct members *members)
 {
     const uint8_t *at = raw.p, *brace = raw.p + raw.n - 1, *next;
+    uint8_t history = (uint8_t)((uintptr_t)root >> 4); // each source has its own predictions
 
-    while ((next = take_member(at, brace, root, slots, members)) != NULL) {
+    while ((next = take_member(at, brace, root, slots, members, &history)) != NULL) {
         if (next == brace)
             return raw.n;
         at = next;
