@@ -508,6 +508,8 @@ static const char *short_day(int64_t n)
 const char *datetime_of_number(int64_t n, int64_t near, int64_t *ms)
 {
     *ms = n;
+    if (n >= 10000000000 && n < YEAR_LOW * INT64_C(10000000000))
+        return NULL; // too large for seconds, and too small for a date with a time of day
     if (is_of_1970(near))
         return range_error(n);
     if (as_day(n, ms))
