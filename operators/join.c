@@ -50,22 +50,15 @@ int join_values(const struct join *j, const struct value *left, const struct val
     size_t cap = left->type == VALUE_DOC_OBJECT ? USUAL_FIELDS : value_count(left) + 2;
     struct value_object *obj = object_builder_new(cap, a);
     struct value_iter it;
-    struct bytes name;
-    struct value v;
     int rc = 0;
 
     if (!value_is_nil(left) && !value_is_object(left))
         return err_set(e, LEAT_ETYPE, "the value is not an object but %s", value_type_name(left));
     if (!value_is_nil(left)) {
         value_iter_init(&it, left, a);
-        while ((rc = value_iter_token(&it, &name, &v, e)) == 1) {
-            if (bytes_eq(name, as))
-                continue;
-            obj->names[obj->n] = name;
-            obj->values[obj->n++] = v;
-            if (obj->n == cap)
+        while ((rc = value_iter_token(&it, &obj->names[obj->n], &obj->values[obj->n], e)) == 1)
+            if (!bytes_eq_short(obj->names[obj->n], as) && ++obj->n == cap)
                 obj = grow_object(obj, cap *= 2, a);
-        }
     } else if (value_is_cleared(left) && plan_follows(run_plan(j->op.run), RULE_NULLS)) {
         obj->names[obj->n] = BYTES_LIT("");
         obj->values[obj->n++] = VALUE_OF_OTHERS_CLEARED;
@@ -260,7 +253,6 @@ static bool needs_no_wait(struct join *j, struct event *ev)
 static int table_process(struct join *j, struct event *ev, struct err *e)
 {
     const struct join_settings *x = join_settings(j->op.node);
-    struct event out;
     struct value row, v;
     int rc;
 
@@ -283,10 +275,7 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
     if (value_is_nil(&row) && x->kind == JOIN_INNER)
         return 0;
     rc = join_values(j, &ev->view.root, &row, run_arena(j->op.run), &v, e);
-    if (rc < 0)
-        return rc;
-    out = event_with_value(ev, v, run_arena(j->op.run));
-    return operator_emit(&j->op, OUT_MAIN, &out, e);
+    return rc < 0 ? rc : operator_emit_value(&j->op, ev, v, e);
 }
 
 // If `at` is no time, the lookup reports that when it is the record's turn.
@@ -356,6 +345,18 @@ static int join_process(struct operator *o, struct event *ev, int input, struct 
     if (input == INPUT_SELF)
         return release(j, ev, e);
     return join_waits(o->node) ? hold(j, ev, e) : table_process(j, ev, e);
+}
+
+// A temporal join evaluates its key later, and so possibly while another record is being processed.
+static int join_arguments(const struct operator *o, struct operator_argument *out, int max)
+{
+    const struct join *j = (const struct join *)o;
+    const struct join_settings *x = join_settings(o->node);
+    int n = 0;
+
+    for (; x->with == JOIN_TABLE && n < j->n_pk && n < max; n++)
+        out[n] = (struct operator_argument){&x->on[j->pk_of[n]].expr, .is_token = true};
+    return n;
 }
 
 static int join_watermark(struct operator *o, int64_t w, struct err *e)
@@ -467,6 +468,7 @@ static const struct operator_type operator_join = {
     .size = sizeof(struct join),
     .open = join_open,
     .process = join_process,
+    .arguments = join_arguments,
     .watermark = join_watermark,
     .horizon = join_horizon,
     .due = join_due,

@@ -32,6 +32,14 @@ struct event event_with_value(const struct event *ev, struct value v, struct are
     return out;
 }
 
+int operator_emit_value(struct operator *o, const struct event *ev, struct value v, struct err *e)
+{
+    struct event out = *ev;
+
+    view_of(&out.view, o->node->out_fields, v, run_arena(o->run));
+    return operator_emit(o, OUT_MAIN, &out, e);
+}
+
 struct event *event_or_old(struct operator *o, struct event *ev, struct event *before)
 {
     if (!value_is_nil(&ev->view.root) || ev->old == NULL || value_is_nil(&ev->old->root))

@@ -25,6 +25,9 @@ int operator_nothing_due(struct operator *o, int64_t w, struct err *e);
 
 // The event with another value. The view has no field plan: whoever receives it brings their own.
 struct event event_with_value(const struct event *ev, struct value v, struct arena *a);
+// Emits the event with another value. The view has the readers' field plan, which saves them a copy.
+int operator_emit_value(struct operator *o, const struct event *ev, struct value v,
+                        struct err *e) LEAT_CHECKED;
 
 // Returns the event from which a key can be computed. That is the event itself, or for a deletion
 // the row as it was, which is put into `before`.

@@ -65,30 +65,43 @@ static bool removes(const struct operator *o, const struct plan_expr *x)
     return x->compiled == NULL && x->fn == NULL && plan_node_has(o->node, TRAIT_KEEPS_FIELDS);
 }
 
-static int select_emit(struct operator *o, struct event *ev, struct value_object *obj,
-                       struct err *e)
+// Most fields are only moved, and need no evaluation unless they are nil or cannot be read.
+static inline int select_field(struct operator *o, const struct plan_field *f, struct event *ev,
+                               struct value *v, struct err *e)
 {
-    for (int i = 0; i < settings_of(o->node)->n; i++) {
-        const struct plan_field *f = &settings_of(o->node)->fields[i];
-        struct value v;
-        int rc = field_eval(o, &f->expr, ev, &v, e);
+    int slot = f->expr.compiled != NULL ? expr_token_slot(f->expr.compiled) : -1;
 
-        if (rc < 0)
-            return cells_blame(e, rc, f->name);
-        if (value_is_nil(&v) && (((struct select *)o)->omits_nil || removes(o, &f->expr)))
-            v = VALUE_OF_MISSING;
-        object_builder_put(obj, f->name, v);
-    }
-    return object_builder_emit(o, ev, obj, e);
+    if (slot >= 0 && view_slot_token(&ev->view, slot, v, NULL) == 0 && !value_is_nil(v) &&
+        !value_is_fault(v))
+        return 0;
+
+    int rc = field_eval(o, &f->expr, ev, v, e);
+    if (rc < 0)
+        return cells_blame(e, rc, f->name);
+    if (value_is_nil(v) && (((struct select *)o)->omits_nil || removes(o, &f->expr)))
+        *v = VALUE_OF_MISSING;
+    return 0;
 }
 
+// The names are distinct, because the loader refuses duplicates.
 static int select_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
+    const struct select_settings *x = settings_of(o->node);
+
     (void)input;
     if (stays_deleted(o, ev))
         return operator_emit(o, OUT_MAIN, ev, e);
-    return select_emit(o, ev,
-                       object_builder_new((size_t)settings_of(o->node)->n, run_arena(o->run)), e);
+
+    struct value_object *obj = object_builder_new((size_t)x->n, run_arena(o->run));
+    for (int i = 0; i < x->n; i++) {
+        int rc = select_field(o, &x->fields[i], ev, &obj->values[i], e);
+
+        if (rc < 0)
+            return rc;
+        obj->names[i] = x->fields[i].name;
+    }
+    obj->n = (size_t)x->n;
+    return object_builder_emit(o, ev, obj, e);
 }
 
 static int set_process(struct operator *o, struct event *ev, int input, struct err *e)
@@ -101,9 +114,15 @@ static int set_process(struct operator *o, struct event *ev, int input, struct e
     if (stays_deleted(o, ev))
         return operator_emit(o, OUT_MAIN, ev, e);
     rc = object_builder_copy(root, (size_t)settings_of(o->node)->n, run_arena(o->run), &obj, e);
-    if (rc < 0)
-        return rc;
-    return select_emit(o, ev, obj, e);
+    for (int i = 0; rc >= 0 && i < settings_of(o->node)->n; i++) {
+        const struct plan_field *f = &settings_of(o->node)->fields[i];
+        struct value v;
+
+        rc = select_field(o, f, ev, &v, e);
+        if (rc == 0)
+            object_builder_put(obj, f->name, v);
+    }
+    return rc < 0 ? rc : object_builder_emit(o, ev, obj, e);
 }
 
 static const struct operator_type operator_select = {

@@ -5,11 +5,12 @@
 
 struct value_object *object_builder_new(size_t cap, struct arena *a)
 {
-    struct value_object *obj = arena_alloc(a, sizeof(*obj));
+    struct value_object *obj =
+        arena_alloc(a, sizeof *obj + cap * (sizeof *obj->names + sizeof *obj->values));
 
     obj->n = 0;
-    obj->names = arena_alloc(a, (cap ? cap : 1) * sizeof(*obj->names));
-    obj->values = arena_alloc(a, (cap ? cap : 1) * sizeof(*obj->values));
+    obj->names = (struct bytes *)(obj + 1);
+    obj->values = (struct value *)(obj->names + cap);
     return obj;
 }
 
@@ -69,10 +70,6 @@ int object_builder_copy(const struct value *from, size_t more, struct arena *a,
 int object_builder_emit(struct operator *o, const struct event *ev, struct value_object *obj,
                         struct err *e)
 {
-    struct event out;
-
     object_drop_missing(obj);
-    out = event_with_value(ev, (struct value){.type = VALUE_OBJECT, .object = obj},
-                           run_arena(o->run));
-    return operator_emit(o, OUT_MAIN, &out, e);
+    return operator_emit_value(o, ev, value_of_words(VALUE_OBJECT, (uintptr_t)obj, 0), e);
 }

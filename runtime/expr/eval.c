@@ -369,12 +369,22 @@ static __attribute__((noinline)) int interpret(const struct expr *x, const struc
     return run(&m, out);
 }
 
+static inline bool is_one_slot(const struct insn *i)
+{
+    return i->code == CODE_SLOT && i[1].code == CODE_RETURN && i[1].a == i->dst;
+}
+
+int expr_token_slot(const struct expr *x)
+{
+    return is_one_slot(x->code) && x->code->result ? x->code->a : -1;
+}
+
 // Most expressions are one field, which needs no machine unless there is an error to report.
 int expr_eval(const struct expr *x, const struct expr_env *env, struct value *out, struct err *e)
 {
     const struct insn *i = x->code;
 
-    if (i->code == CODE_SLOT && i[1].code == CODE_RETURN && i[1].a == i->dst) {
+    if (is_one_slot(i)) {
         struct view *v = &env->event->view;
 
         if (i->result && env->tokens

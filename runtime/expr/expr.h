@@ -61,6 +61,8 @@ void expr_free(struct expr *x); // NULL is fine
 // LEAT_ENOMEM. The message quotes the failing part: "temperature > 90: cannot ...".
 int expr_eval(const struct expr *x, const struct expr_env *env, struct value *out,
               struct err *e) LEAT_CHECKED;
+// Returns the slot whose token is the result with `tokens`, unless that is a fault, or else -1.
+int expr_token_slot(const struct expr *x);
 
 // The expression as it was written. Borrowed from x.
 struct bytes expr_text(const struct expr *x);

@@ -126,6 +126,12 @@ int value_iter_raw(struct value_iter *it, struct value *name, struct value *out)
 
 int value_iter_token(struct value_iter *it, struct bytes *name, struct value *out, struct err *e)
 {
+    if (it->of->type == VALUE_OBJECT && it->i < it->of->object->n) { // its names are no tokens
+        *name = it->of->object->names[it->i];
+        *out = it->of->object->values[it->i++];
+        return 1;
+    }
+
     struct value key;
     int rc = value_iter_raw(it, &key, out), forced;
 

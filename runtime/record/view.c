@@ -283,18 +283,13 @@ static int resolve_members(struct view *v, const struct field_node *node, const 
     return rc;
 }
 
-// Walks from the root to the node, and gives its token.
+// Walks from the root to another node, and gives its token.
 static int resolve(struct view *v, const struct field_node *node, struct value *out, struct err *e)
 {
-    struct value parent;
-    int rc;
+    struct value parent = v->root;
+    int rc = node->parent->parent != NULL ? resolve(v, node->parent, &parent, e) : 0;
 
-    if (node->parent == NULL) {
-        *out = v->root;
-        return 0;
-    }
-    rc = resolve(v, node->parent, &parent, e);
-    if (rc == 0)
+    if (rc == 0 && parent.type == VALUE_LAZY)
         rc = value_force(&parent, v->arena, e);
     if (rc != 0)
         return rc;
