@@ -19,6 +19,7 @@
 
 #include "operators/cache/groupkey.h"
 #include "operators/cache/pack.h"
+#include "operators/cache/prefetch.h"
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/varint.h"
@@ -48,6 +49,7 @@ struct record_block {
     int64_t n_live;       // the number of records that had not expired at the last check
     int64_t first_window; // a lower bound of the windows of those records
     int64_t done_window;  // the latest window of a record whose flag is not stored, or INT64_MIN
+    bool has_done;        // a record's flag may be set
     bool rewrite;         // the next write replaces all pieces
     _Alignas(struct block_record) uint8_t records[];
 };
@@ -275,6 +277,7 @@ static void record_link(struct record_blocks *b, struct block_record *x, uint32_
     int64_t window = window_of(b, x);
 
     record_index_add(&b->index[x->side], x, hash);
+    k->has_done = k->has_done || x->done;
     if (b->lanes->spec.kept[x->side] && !x->done && window >= b->lanes->op->watermark)
         dueheap_set(&b->heap, &x->due, window);
     k->first_window = window < k->first_window ? window : k->first_window;
@@ -332,7 +335,7 @@ void record_blocks_set_done(struct record_blocks *b, struct block_record *x)
     struct record_block *k = block_of(x);
     int64_t window = window_of(b, x);
 
-    x->done = true;
+    x->done = k->has_done = true;
     if (window > k->done_window && !fail_switch("join_blocks_lose_flags"))
         k->done_window = window;
 }
@@ -469,7 +472,8 @@ static void pack_flags(struct buf *out, struct record_block *k, struct buf *bits
     size_t i = 0;
 
     buf_clear(bits);
-    for (const struct block_record *x = record_at(k, 0); x != NULL; x = record_next(k, x), i++) {
+    for (const struct block_record *x = k->has_done ? record_at(k, 0) : NULL; x != NULL;
+         x = record_next(k, x), i++) {
         if (!x->done)
             continue;
         while (bits->n <= i / 8)
@@ -481,6 +485,7 @@ static void pack_flags(struct buf *out, struct record_block *k, struct buf *bits
 
 static int write_block(struct record_blocks *b, struct record_block *k, struct err *e)
 {
+    enum { LINE = 64, PREFETCH_BYTES = 2048 };
     struct buf *out = &b->scratch;
     int rc = 0;
 
@@ -492,9 +497,14 @@ static int write_block(struct record_blocks *b, struct record_block *k, struct e
     pack_flags(out, k, &b->key);
     _Static_assert((size_t)3 * VARINT64_MAX <= sizeof(struct block_record), "packing shrinks");
     buf_reserve(out, k->used - k->stored);
+
+    size_t ahead = k->stored;
     for (struct block_record *x = record_at(k, k->stored); x != NULL; x = record_next(k, x)) {
         uint8_t *p = out->p + out->n;
 
+        // Each record's position is in the one before it, so their loads would not overlap.
+        for (size_t to = x->offset + PREFETCH_BYTES; ahead < to && ahead < k->used; ahead += LINE)
+            prefetch_line(k->records + ahead);
         p += varint_put_z64(p, (int64_t)((uint64_t)x->time - (uint64_t)k->rows.time));
         p += varint_put_z64(p, x->seq - k->rows.seq);
         p += varint_put_z64(p, x->packed_n);
