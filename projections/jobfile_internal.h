@@ -223,6 +223,7 @@ struct jobfile {
     int n_saves;
     bool marking;          // outbox_marking will commit the marks
     bool outbox_undropped; // rows are marked as published and still there
+    int64_t outbox_bytes;  // the size of the batches that the open step has added
     struct jf_added *added;
     size_t n_added, cap_added;
 

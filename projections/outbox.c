@@ -432,6 +432,7 @@ int outbox_add(struct store *store, struct outbox_batch *b, struct err *e)
     m->dirty = true;
     jf->counts.outbox_id += b->n;
     jf->counts.waiting += b->n;
+    jf->outbox_bytes += (int64_t)(b->places.n + b->bytes.n);
     DEBUG_ASSERT(mark_is_sound(m));
     return 0;
 }

@@ -65,6 +65,7 @@ static void forget_step(struct jobfile *jf, bool committed)
     jf->in_step = false;
     jf->n_saves = 0;
     jf->n_added = 0;
+    jf->outbox_bytes = 0;
     write_back_forget(jf);
     changes_forget(jf);
     history_forget(jf);
@@ -326,7 +327,7 @@ static int step_commit(struct store *s, const struct store_commit *c, int64_t *c
                        struct err *e)
 {
     struct jobfile *jf = jobfile_of(s);
-    int64_t id = jf->commit_id + 1;
+    int64_t id = jf->commit_id + 1, outbox_bytes = jf->outbox_bytes;
     int rc;
 
     ASSERT(jf->in_step && jf->n_saves == 0);
@@ -349,7 +350,9 @@ static int step_commit(struct store *s, const struct store_commit *c, int64_t *c
     jf->committed = jf->counts;
     forget_step(jf, true);
     s->spare_bytes = (size_t)db_spare_cache(jf->db);
-    s->rewrites_pages = db_commit_rewrote_pages(jf->db);
+    struct db_commit_shape shape = db_measure_commit(jf->db, outbox_bytes);
+    s->rewrites_pages = shape.rewrote_pages;
+    s->appended_percent = shape.appended_percent;
     if (commit_id != NULL)
         *commit_id = id;
     DEBUG_ASSERT(step_is_sound(jf));

@@ -154,9 +154,15 @@ int64_t db_wal_bytes(struct db *db);
 // (db_page_cache_sizing.c). Returns the bytes that it has given up, which the caller may use until
 // the next call.
 int64_t db_spare_cache(struct db *db);
-// Tests whether the last commit was large and changed more existing pages than it added. To be
-// called once after each commit.
-bool db_commit_rewrote_pages(struct db *db);
+
+struct db_commit_shape {
+    bool rewrote_pages;   // it was large, and changed more existing pages than it added
+    int appended_percent; // the part of its bytes that only added rows; 0 for a small commit
+};
+
+// Describes the last commit, which has written `queued_bytes` into a queue that reuses its pages.
+// To be called once after each commit.
+struct db_commit_shape db_measure_commit(struct db *db, int64_t queued_bytes);
 // Copies the WAL into the database file if it holds at least `from_bytes`. It is called between
 // transactions and waits for no reader. A long reader can keep the WAL growing: db_wal_bytes tells.
 // In a replicated directory (db_capture.h) it copies only a confirmed WAL, and may wait for that.

@@ -128,6 +128,8 @@ struct db {
     int64_t awaited_wal_bytes; // the WAL's size when a checkpoint last waited, or 0
     int64_t commit_pages; // pages that the last commit added to the WAL
     int64_t file_pages;   // the database's size after the last large commit
+    int64_t rows_bytes;   // of that size, what was neither free nor the queue's new rows
+    int appended_percent; // as in db_commit_shape, for the last commit
     uint32_t commits;     // how often this connection has committed to the WAL
     struct housekeeping housekeeping;
     sqlite3_stmt *own[DB_OWN_N];

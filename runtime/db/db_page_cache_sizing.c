@@ -29,6 +29,8 @@
 
 enum { SMALL_SHARE = 8 };                  // the small cache is 1/SMALL_SHARE of the full size
 enum { CHECKPOINT_BYTES_MAX = 256 << 20 }; // this bounds a checkpoint's time, and a recovery's
+enum { MEASURED_BYTES = 4 << 20 }; // the time of a smaller commit may be mostly that of its sync
+enum { APPENDING_PERCENT = 90 };
 enum { KEPT_WAL_MAX = 2 * CHECKPOINT_BYTES_MAX };
 
 // The bytes beside each cached page: those that `PRAGMA cache_size` counts, and all of them, with
@@ -117,12 +119,12 @@ int64_t db_cache_used(struct db *db)
     return bytes;
 }
 
-// Such a writer changes the same pages in every commit, and a checkpoint copies each only once. A
-// replicated WAL stays small, because it is the shipper's queue.
+// Unless it only appends, such a writer changes the same pages in every commit, and a checkpoint
+// copies each only once. A replicated WAL stays small, because it is the shipper's queue.
 int64_t db_cache_checkpoint_bytes(const struct db *db, int64_t usual)
 {
     if (db->growth.first == 0 || db->cache_bytes <= db->growth.first ||
-        (db->vfs != NULL && db->vfs->captured != NULL))
+        db->appended_percent >= APPENDING_PERCENT || (db->vfs != NULL && db->vfs->captured != NULL))
         return usual;
     return max_i64(usual, min_i64(2 * db->cache_bytes, CHECKPOINT_BYTES_MAX));
 }
@@ -150,16 +152,29 @@ int64_t db_spare_cache(struct db *db)
     return db->cache_bytes - size_of(db, db->cache);
 }
 
-bool db_commit_rewrote_pages(struct db *db)
+struct db_commit_shape db_measure_commit(struct db *db, int64_t queued_bytes)
 {
-    int64_t before = db->file_pages;
+    int64_t bytes = db->commit_pages * db->page_bytes, free_pages = 0;
+    int64_t before = db->file_pages, rows_before = db->rows_bytes;
+    bool is_large = bytes >= db->cache_bytes / SMALL_SHARE;
 
-    if (db->commit_pages * db->page_bytes < db->cache_bytes / SMALL_SHARE)
-        return false;
+    db->appended_percent = 0;
+    if (!is_large && bytes < MEASURED_BYTES)
+        return (struct db_commit_shape){0};
     db->trusted = true;
     int rc = db_query_int(db, "PRAGMA page_count", &db->file_pages, NULL);
+    if (rc == 0)
+        rc = db_query_int(db, "PRAGMA freelist_count", &free_pages, NULL);
     db->trusted = false;
-    return rc == 0 && db->commit_pages > 2 * (db->file_pages - before);
+    if (rc != 0)
+        return (struct db_commit_shape){0};
+    db->rows_bytes = (db->file_pages - free_pages) * db->page_bytes - queued_bytes;
+
+    int64_t appended = max_i64(db->rows_bytes - rows_before, 0) + queued_bytes;
+    if (bytes >= MEASURED_BYTES)
+        db->appended_percent = (int)min_i64(100 * appended / bytes, 100);
+    return (struct db_commit_shape){is_large && db->commit_pages > 2 * (db->file_pages - before),
+                                    db->appended_percent};
 }
 
 void db_cache_fit_reader(struct db *db, int64_t most)

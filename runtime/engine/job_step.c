@@ -248,10 +248,15 @@ static int64_t look_at_clock(struct job *j)
     return elapsed;
 }
 
+static int64_t counted_write_ms(const struct job *j)
+{
+    return step_counted_write_ms(j->timing.write_ms, j->store->appended_percent);
+}
+
 // A step that is retraced may be as large as any step can have been.
 static int64_t records_cap(const struct job *j)
 {
-    int64_t write_ms = j->mode.dictates_steps ? INT64_MAX : j->timing.write_ms;
+    int64_t write_ms = j->mode.dictates_steps ? INT64_MAX : counted_write_ms(j);
     int64_t cap = step_collect_records(j->plan->commit.records,
                                 j->run.out.n < STEP_RECORDS_MAX ? write_ms : 0);
 
@@ -265,7 +270,7 @@ static bool full(struct job *j)
                           .parked = j->parking.count};
     struct step_caps c = {.records = records_cap(j),
                           .bytes = j->plan->commit.bytes,
-                          .every_ms = step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms),
+                          .every_ms = step_collect_ms(j->plan->commit.every_ms, counted_write_ms(j)),
                           .parked = job_parked_limit(j)};
 
     if (j->step_records >= j->timing.next_at)

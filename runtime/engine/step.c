@@ -34,7 +34,9 @@
 // times the cap or half of that write: fewer, larger steps write each page less often. The cap of
 // records grows in the same proportion up to ten times, unless the job has written one. It does not
 // grow for a step that has as many outputs as the cap was: these cost the same in a step of any
-// size. A job that keeps up meets neither cap.
+// size. So do appended rows, and large steps would only keep the job and its writer from working
+// at the same time. Therefore a write counts in full only if a quarter of it has changed existing
+// pages, and below that in proportion. A job that keeps up meets neither cap.
 #include "runtime/engine/step.h"
 
 #include <stddef.h>
@@ -142,6 +144,13 @@ enum step_start step_wanted(const struct step_wish *w)
     if (w->outbox_waiting >= w->outbox_max)
         return STEP_BLOCKED;
     return w->since_commit_ms < w->gap_ms ? STEP_TOO_SOON : STEP_YES;
+}
+
+int64_t step_counted_write_ms(int64_t write_ms, int appended_percent)
+{
+    int counted = 4 * (100 - appended_percent);
+
+    return counted < 100 ? write_ms * counted / 100 : write_ms;
 }
 
 int64_t step_collect_ms(int64_t every_ms, int64_t write_ms)

@@ -141,6 +141,8 @@ struct step_caps {
     int64_t records, bytes, every_ms, parked;
 };
 
+// Returns the part of a write's time that counts for the size of the next step: see step.c.
+int64_t step_counted_write_ms(int64_t write_ms, int appended_percent);
 // How long a step may collect when the last one took so long to write: see step.c.
 int64_t step_collect_ms(int64_t every_ms, int64_t write_ms);
 

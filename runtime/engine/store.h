@@ -361,6 +361,7 @@ struct store {
     int64_t producer_id; // the producer id of this incarnation, from PRODUCER_ID_RESERVED up
     size_t spare_bytes;  // memory of its own that the store leaves to the next step
     bool rewrites_pages; // whether the last commit was large, and mostly changed existing pages
+    int appended_percent; // the part of the last commit that fewer steps would not have saved
 };
 
 #endif

@@ -183,6 +183,7 @@ static int run_commit(struct queued_write *w, struct err *e)
                                         .commit_ns = ended - started};
     p->spare_bytes = p->inner->spare_bytes;
     p->rewrites_pages = p->inner->rewrites_pages;
+    p->appended_percent = p->inner->appended_percent;
     return rc;
 }
 
@@ -221,6 +222,7 @@ bool pipeline_confirm(struct pipeline *p, struct pipeline_times *times)
         *times = p->sealed;
         p->store.spare_bytes = p->spare_bytes;
         p->store.rewrites_pages = p->rewrites_pages;
+        p->store.appended_percent = p->appended_percent;
     }
     return durable;
 }

@@ -35,6 +35,7 @@ struct pipeline {
     struct pipeline_times sealed;
     size_t spare_bytes;
     bool rewrites_pages;
+    int appended_percent;
 };
 
 static inline bool pipeline_defers(const struct pipeline *p)

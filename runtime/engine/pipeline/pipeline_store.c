@@ -199,6 +199,7 @@ static int wrap_commit(struct store *s, const struct store_commit *c, int64_t *i
     lookup_cache_clear(&p->lookups);
     s->spare_bytes = p->inner->spare_bytes;
     s->rewrites_pages = p->inner->rewrites_pages;
+    s->appended_percent = p->inner->appended_percent;
     return rc;
 }
 
