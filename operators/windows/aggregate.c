@@ -34,6 +34,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/heap_trim.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/state_blocks.h"
 
@@ -104,6 +105,8 @@ static void aggregate_close(struct operator *o)
 {
     struct aggregate *g = (struct aggregate *)o;
 
+    if (heap_is_abandoned()) // everything here is only memory
+        return;
     aggregate_drop_closing(g);
     lives_clear(g);
     buf_deinit(&g->lives);

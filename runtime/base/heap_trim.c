@@ -2,6 +2,7 @@
 #include "runtime/base/heap_trim.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -10,6 +11,20 @@
 #include "runtime/base/minmax.h"
 
 enum { QUIET_MS = 20, BUSY_MS = 5000, SMALL_KIB = 56 * 1024 };
+
+static atomic_bool is_abandoned;
+
+void heap_abandon(void)
+{
+#ifndef __SANITIZE_ADDRESS__
+    atomic_store(&is_abandoned, true);
+#endif
+}
+
+bool heap_is_abandoned(void)
+{
+    return atomic_load(&is_abandoned);
+}
 
 bool heap_trim_step(struct heap_trim *t, int64_t cpu_ms)
 {

@@ -25,6 +25,10 @@ void heap_trim_now(void);
 // Limits the free memory at the ends of all arenas, which malloc_trim keeps. Call it after
 // heap_keep_large_blocks, and before threads start.
 void heap_trim_above(int64_t bytes);
+// Announces that the process is about to exit, so that freeing many small blocks only delays it.
+void heap_abandon(void);
+// Tests whether heap_abandon has been called. It is always false under a leak checker.
+bool heap_is_abandoned(void);
 // Returns whether malloc_trim is due, given the CPU time that the process has used.
 bool heap_trim_step(struct heap_trim *t, int64_t cpu_ms);
 

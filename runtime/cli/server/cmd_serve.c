@@ -29,6 +29,7 @@
 #include "runtime/cli/server/signals.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/heap_trim.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/sink_status.h"
 #include "runtime/io/fs_pool_descriptors.h"
@@ -325,6 +326,7 @@ static int serve(struct args *a, bool development)
     } else if (rc == LEAT_ECANCELED) { // a signal has ended a new node's wait for its peers
         rc = 0;
     }
+    heap_abandon();
     server_stop(server);
     (void)!privileges_settle(NULL); // a start that has failed did not get that far
     job_reload_deinit(&reloading);
