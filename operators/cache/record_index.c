@@ -37,21 +37,15 @@ static struct block_record **items_of(struct record_slot *s)
     return s->n == 1 ? &s->one : s->list->items + s->list->head;
 }
 
-// Returns the key's slot, or the free slot where it belongs. The key is read from the last record,
-// which is the most likely to be in the processor's cache.
+// Returns the key's slot, or the free slot where it belongs.
 static struct record_slot *slot_of(const struct record_index *ix, struct bytes key, uint32_t hash)
 {
     for (size_t i = hash;; i++) {
         struct record_slot *s = &ix->slots[i & (ix->cap - 1)];
 
-        if (s->n == 0 || (s->hash == hash && bytes_eq(block_record_key(items_of(s)[s->n - 1]), key)))
+        if (s->n == 0 || (s->hash == hash && bytes_eq(block_record_key(items_of(s)[0]), key)))
             return s;
     }
-}
-
-static bool record_precedes(const struct block_record *x, int64_t time, int64_t seq)
-{
-    return x->time < time || (x->time == time && x->seq < seq);
 }
 
 // Returns the position of the first record that is not before (time, seq).
@@ -63,7 +57,7 @@ static size_t lower_bound(struct record_slot *s, int64_t time, int64_t seq)
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;
 
-        if (record_precedes(items[mid], time, seq))
+        if (items[mid]->time < time || (items[mid]->time == time && items[mid]->seq < seq))
             lo = mid + 1;
         else
             hi = mid;
@@ -137,8 +131,7 @@ void record_index_add(struct record_index *ix, struct block_record *x, uint32_t 
         ix->n++;
         return;
     }
-    bool is_last = record_precedes(items_of(s)[s->n - 1], x->time, x->seq);
-    size_t i = is_last ? s->n : lower_bound(s, x->time, x->seq);
+    size_t i = items_of(s)[s->n - 1]->time < x->time ? s->n : lower_bound(s, x->time, x->seq);
 
     if (s->n == 1 || s->list->head + s->n == s->list->cap)
         s->list = list_resize(ix, s);

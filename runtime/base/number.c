@@ -14,7 +14,6 @@
 // The C locale is never changed by this program, so strtod and printf speak '.'.
 #include "runtime/base/number.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <float.h>
 #include <math.h>
@@ -183,45 +182,9 @@ static uint64_t magnitude(int64_t v)
     return v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
 }
 
-enum { WORD_LIMIT = 100000000 }; // the smallest number with more digits than a word has bytes
-
-// Splits u < WORD_LIMIT into eight digits, the first in the lowest byte. Each step halves all parts
-// of the word at once, and divides by multiplying.
-static inline uint64_t word_digits(uint32_t u)
-{
-    uint64_t x = u / 10000 | (uint64_t)(u % 10000) << 32;
-    uint64_t upper = x * 10486 >> 20 & UINT64_C(0x7f0000007f);
-
-    x = upper | (x - 100 * upper) << 16;
-    upper = x * 103 >> 10 & UINT64_C(0x000f000f000f000f);
-    return upper | (x - 10 * upper) << 8;
-}
-
-// Writes eight bytes, which begin with the digits after the first `skipped`. Returns their end.
-static inline char *put_word(uint64_t digits, int skipped, char *out)
-{
-    uint64_t text = htole64((digits | UINT64_C(0x3030303030303030)) >> 8 * skipped);
-
-    memcpy(out, &text, sizeof text);
-    return out + sizeof text - skipped;
-}
-
-static char *put_unsigned(uint64_t u, char *out)
-{
-    uint64_t digits = word_digits((uint32_t)(u % WORD_LIMIT));
-
-    if (u >= WORD_LIMIT)
-        return put_word(digits, 0, put_unsigned(u / WORD_LIMIT, out));
-    return put_word(digits, __builtin_ctzll(digits | UINT64_C(1) << 56) / 8, out);
-}
-
 size_t number_format_int(int64_t v, char out[NUMBER_TEXT_SIZE])
 {
-    out[0] = '-';
-
-    char *end = put_unsigned(magnitude(v), out + (v < 0));
-    *end = 0;
-    return (size_t)(end - out);
+    return number_format_decimal(v, 0, out);
 }
 
 // The digits of u with a point before the last `scale` of them.

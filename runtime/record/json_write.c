@@ -16,10 +16,6 @@
 #include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
-#if defined(__SSE2__)
-#include <emmintrin.h>
-#endif
-
 static void write_escape(uint8_t c, struct buf *out)
 {
     static const char short_names[] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f',
@@ -56,30 +52,9 @@ static inline uint64_t load_word(const uint8_t *p, size_t n)
     return w;
 }
 
-#if defined(__SSE2__)
-// Copies 16 bytes, and returns all ones for each that is not plain. The comparison is signed.
-static inline __m128i copy_vector(uint8_t *to, const uint8_t *p)
-{
-    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
-
-    _mm_storeu_si128((__m128i *)(void *)to, v);
-    return _mm_cmplt_epi8(v, _mm_set1_epi8(' ')) | _mm_cmpeq_epi8(v, _mm_set1_epi8('"')) |
-           _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
-}
-#endif
-
-// Copies and tests the bytes by vectors or words, of which the last overlaps the one before it.
+// Copies and tests the bytes by words, of which the last overlaps the one before it.
 static inline bool copy_plain(uint8_t *to, const uint8_t *p, size_t n)
 {
-#if defined(__SSE2__)
-    if (n >= 16) {
-        __m128i others = copy_vector(to + n - 16, p + n - 16);
-
-        for (size_t i = 0; i < n - 16; i += 16)
-            others |= copy_vector(to + i, p + i);
-        return _mm_movemask_epi8(others) == 0;
-    }
-#endif
     if (n >= 8) {
         for (size_t i = 0; i < n - 8; i += 8) {
             if (!are_plain(load_word(p + i, 8)))
