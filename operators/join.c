@@ -328,6 +328,8 @@ static int join_open(struct operator *o, struct err *e)
     struct join *j = (struct join *)o;
     int rc;
 
+    if (run_is_worker(o->run))
+        return table_open(j, e);
     j->pending_mode = pending_mode(o);
     if (of_streams(o))
         return join_streams_open(j, e);
@@ -347,16 +349,12 @@ static int join_process(struct operator *o, struct event *ev, int input, struct 
     return join_waits(o->node) ? hold(j, ev, e) : table_process(j, ev, e);
 }
 
-// A temporal join evaluates its key later, and so possibly while another record is being processed.
-static int join_arguments(const struct operator *o, struct operator_argument *out, int max)
+// Only a plain lookup needs no state. A queue may be left from an earlier version of the job.
+static bool join_needs_job(const struct operator *o)
 {
-    const struct join *j = (const struct join *)o;
     const struct join_settings *x = join_settings(o->node);
-    int n = 0;
 
-    for (; x->with == JOIN_TABLE && n < j->n_pk && n < max; n++)
-        out[n] = (struct operator_argument){&x->on[j->pk_of[n]].expr, .is_token = true};
-    return n;
+    return x->with != JOIN_TABLE || x->wait_ms >= 0 || ((const struct join *)o)->queue.op != NULL;
 }
 
 static int join_watermark(struct operator *o, int64_t w, struct err *e)
@@ -468,7 +466,8 @@ static const struct operator_type operator_join = {
     .size = sizeof(struct join),
     .open = join_open,
     .process = join_process,
-    .arguments = join_arguments,
+    .is_parallel = true,
+    .needs_job = join_needs_job,
     .watermark = join_watermark,
     .horizon = join_horizon,
     .due = join_due,

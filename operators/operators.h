@@ -25,7 +25,7 @@ int operator_nothing_due(struct operator *o, int64_t w, struct err *e);
 
 // The event with another value. The view has no field plan: whoever receives it brings their own.
 struct event event_with_value(const struct event *ev, struct value v, struct arena *a);
-// Emits the event with another value. The view has the readers' field plan, which saves them a copy.
+// Emits the event with another value. Its view has the readers' field plan, to save them a copy.
 int operator_emit_value(struct operator *o, const struct event *ev, struct value v,
                         struct err *e) LEAT_CHECKED;
 

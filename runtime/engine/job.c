@@ -39,6 +39,7 @@
 #include "runtime/engine/restore/lost_database.h"
 #include "runtime/engine/deploy/primary_version_position.h"
 #include "runtime/engine/admin_override.h"
+#include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/plan/plan_commit_delay.h"
 
 bool job_is_between_calls(const struct job *j)
@@ -305,6 +306,7 @@ static void come_to_rest(struct job *j, bool relays)
         !job_sinks_may_rest(j) ||
         (relays && relay_stuck(&j->relay) == NULL && j->store->ops->outbox_waiting(j->store) > 0))
         return;
+    pipeline_forget_lookups(j->pipeline);
     pthread_mutex_lock(&j->lock);
     j->at_rest = j->rest == rest;
     pthread_mutex_unlock(&j->lock);
@@ -503,6 +505,7 @@ bool job_await_commit(struct job *j)
     struct err e = {0};
     int rc = job_drain(j, &e);
 
+    pipeline_forget_lookups(j->pipeline);
     if (rc != 0)
         (void)stop(j, rc, &e);
     return was_sealed;

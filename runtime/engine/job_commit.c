@@ -459,7 +459,9 @@ int job_transact(struct job *j, const struct job_transaction *t, struct err *e)
     if (rc != 0)
         return rc;
     job_move(j, STEP_ON_TRANSACT);
+    pipeline_forget_lookups(j->pipeline);
     rc = write_and_commit(j, t, e);
+    pipeline_forget_lookups(j->pipeline);
     if (rc != 0)
         j->store->ops->abort(j->store);
     if (t->has_outputs)

@@ -268,9 +268,10 @@ static bool full(struct job *j)
     struct step_size s = {.records = j->step_records,
                           .bytes = (int64_t)j->run.out.bytes.n,
                           .parked = j->parking.count};
+    int64_t write_ms = counted_write_ms(j);
     struct step_caps c = {.records = records_cap(j),
                           .bytes = j->plan->commit.bytes,
-                          .every_ms = step_collect_ms(j->plan->commit.every_ms, counted_write_ms(j)),
+                          .every_ms = step_collect_ms(j->plan->commit.every_ms, write_ms),
                           .parked = job_parked_limit(j)};
 
     if (j->step_records >= j->timing.next_at)

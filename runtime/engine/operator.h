@@ -52,8 +52,8 @@ struct operator_argument {
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
     // Instances may run on other threads (run/stateless_start.h). `process` then uses of its run
-    // only the plan, the arena, expressions and functions, and ends with at most one operator_emit
-    // or run_output.
+    // only the plan, the arena, expressions, functions and with TRAIT_LOOKS_UP the tables' `get`,
+    // and ends with at most one operator_emit or run_output.
     bool is_parallel;
 
     // Once, before any record; tables and states are there. Failure is a load error ("table o has
@@ -233,6 +233,7 @@ int event_time_check(int64_t t, int64_t now, int64_t ahead_ms, struct err *e) LE
 
 struct arena *run_arena(struct run *r); // memory of the record being processed
 struct tables *run_tables(struct run *r);
+bool run_is_worker(const struct run *r); // see operator_type.is_parallel
 struct states *run_states(struct run *r);
 const struct plan *run_plan(struct run *r);
 // The id of the schema with which a `to` that has a subject writes its values, or its keys.

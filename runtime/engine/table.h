@@ -174,6 +174,7 @@ struct tables {
     uint64_t expired_tables; // `expire` sets the bit table % 64 if it deletes rows of that table
     struct table_tap *tap; // NULL unless a dry run listens
     struct table_trace *trace; // NULL unless records are traced
+    struct lookup_cache *lookups; // the rows that workers may read; NULL if none are cached
     void *attachment;      // the prepared actions of the job's script; NULL at first; not owned
 };
 

@@ -310,6 +310,12 @@ struct states *run_states(struct run *r)
     return &r->states;
 }
 
+bool run_is_worker(const struct run *r)
+{
+    (void)r;
+    return false;
+}
+
 const struct plan *run_plan(struct run *r)
 {
     return &r->plan;

@@ -56,6 +56,7 @@ struct pipeline *pipeline_new(const struct plan *plan, struct store *inner, stru
     p->caches_lookups = fast_path("lookup_cache");
     for (int i = 0; i < plan->n_tables; i++)
         p->caches_lookups = p->caches_lookups && plan->tables[i].aggregate < 0;
+    lookup_cache_init(&p->lookups);
     arena_init(&p->handles);
     pipeline_wrap_store(p);
     if (inner->tables != NULL)
@@ -72,7 +73,7 @@ void pipeline_free(struct pipeline *p)
     write_queue_free(p->queue);
     if (p->inner->tables != NULL)
         p->inner->tables->trace = NULL; // it belonged to the job
-    lookup_cache_clear(&p->lookups);
+    lookup_cache_deinit(&p->lookups);
     arena_deinit(&p->handles);
     heap_free(p);
 }
@@ -239,6 +240,12 @@ void pipeline_limit_queue(struct pipeline *p, size_t bytes)
 {
     (void)write_queue_drain(p->queue, NULL); // an error is sticky
     write_queue_set_limit(p->queue, bytes);
+}
+
+void pipeline_forget_lookups(struct pipeline *p)
+{
+    if (p != NULL)
+        lookup_cache_clear(&p->lookups);
 }
 
 int pipeline_drain(struct pipeline *p, struct err *e)

@@ -67,6 +67,8 @@ bool pipeline_confirm(struct pipeline *p, struct pipeline_times *times);
 size_t pipeline_release_queue(struct pipeline *p);
 // Resizes the queue between steps, when none is sealed.
 void pipeline_limit_queue(struct pipeline *p, size_t bytes);
+// Clears the lookup cache. Call it whenever others may use the real store. `p` may be NULL.
+void pipeline_forget_lookups(struct pipeline *p);
 // Waits for all queued calls, and returns the first error among them since the last abort.
 int pipeline_drain(struct pipeline *p, struct err *e);
 

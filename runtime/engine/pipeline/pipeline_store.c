@@ -59,8 +59,6 @@ static int wrap_begin(struct store *s, int64_t now, struct err *e)
 
     p->wrote_directly = false;
     p->next_batch_id = 0;
-    if (p->ticket == 0) // others may have used the real store since the last step
-        lookup_cache_clear(&p->lookups);
     if (pipeline_defers(p))
         return defer(p, run_begin, NULL, now, e);
     return PIPELINE_DIRECTLY(p, timed_begin(p, now, e), e);
@@ -196,7 +194,6 @@ static int wrap_commit(struct store *s, const struct store_commit *c, int64_t *i
     int rc = PIPELINE_DIRECTLY(p, p->inner->ops->commit(p->inner, c, id, e), e);
 
     p->mode = PIPELINE_DIRECT;
-    lookup_cache_clear(&p->lookups);
     s->spare_bytes = p->inner->spare_bytes;
     s->rewrites_pages = p->inner->rewrites_pages;
     s->appended_percent = p->inner->appended_percent;
@@ -221,6 +218,7 @@ static int wrap_idle(struct store *s, struct err *e)
     int rc = PIPELINE_DIRECTLY(p, p->inner->ops->idle(p->inner, e), e);
 
     write_queue_trim(p->queue);
+    lookup_cache_clear(&p->lookups);
     return rc;
 }
 

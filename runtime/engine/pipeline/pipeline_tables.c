@@ -234,5 +234,6 @@ void pipeline_wrap_tables(struct pipeline *p)
     p->tables = *p->inner->tables;
     p->tables.ops = &p->tables_ops;
     p->tables.attachment = NULL;
+    p->tables.lookups = p->caches_lookups ? &p->lookups : NULL;
     p->store.tables = &p->tables;
 }

@@ -662,6 +662,11 @@ int64_t run_watermark_of(const struct run *r, int node)
     return r->ops[node]->watermark;
 }
 
+bool run_is_worker(const struct run *r)
+{
+    return r->worker != NULL;
+}
+
 bool run_lists(const struct run *r)
 {
     return r->lists;

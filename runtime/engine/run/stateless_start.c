@@ -7,6 +7,8 @@
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/horizon.h"
+#include "runtime/engine/pipeline/lookup_cache.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
@@ -24,12 +26,14 @@ struct start_route {
     int end;        // the number after the last route that is downstream of this one
     bool is_inside; // workers run the operator
     bool has_locks; // it leaves a source with a key schema, or publishes to a changelog
+    bool looks_up;  // the operator reads rows of a table
     struct operator_argument *arguments;
     int n_arguments;
 };
 
 struct stateless_start {
     const struct plan *plan;
+    struct tables *tables; // the job's; workers use only `lookups`
     struct start_route *routes;
     size_t n, cap;
     struct fn **fns; // the Lua functions that workers may call
@@ -57,6 +61,8 @@ struct start_handover {
 struct start_worker {
     const struct stateless_start *start;
     struct run run;
+    struct store store; // it has only `tables`
+    struct tables tables;
     struct operator **ops; // by route
     struct fn **copies;    // by the index in start->fns; NULL where there is none
     struct buf encoded;
@@ -85,16 +91,16 @@ static int start_add_expr(void *arg, struct plan_expr *x)
     return x->compiled != NULL && expr_reads_clock(x->compiled);
 }
 
-// A node that uses a table also counts the records that come after a row has expired.
 static bool start_may_include(struct stateless_start *s, const struct operator *o)
 {
     struct plan_node *n = (struct plan_node *)o->node;
+    bool is_cached = plan_node_has(n, TRAIT_LOOKS_UP) && s->tables->lookups != NULL;
 
     if (!o->type->is_parallel || n->n_inputs != 1 || n->writes_rows ||
         (o->type->needs_job != NULL && o->type->needs_job(o)))
         return false;
     for (int i = 0; i < s->plan->n_tables; i++)
-        if (plan_node_uses(n, i, TABLE_READS | TABLE_WRITES | TABLE_FN_UNKNOWN))
+        if (plan_node_uses(n, i, (is_cached ? 0 : TABLE_READS) | TABLE_WRITES | TABLE_FN_UNKNOWN))
             return false;
     plan_node_fns(n, start_add_fn, s);
     return plan_node_exprs(n, start_add_expr, s) == 0;
@@ -142,6 +148,7 @@ static void start_add_readers(struct stateless_start *s, struct run *r, int node
 
             to.is_inside = start_count_readers(to.node) <= *room && start_may_include(s, job->op);
             to.has_locks = start_has_locks(r, &r->plan->nodes[node], to.node);
+            to.looks_up = plan_node_has(to.node, TRAIT_LOOKS_UP);
             if (!to.is_inside && to.type->arguments != NULL)
                 start_add_arguments(s, &to);
             ARRAY_PUSH(s->routes, s->n, s->cap, to);
@@ -164,6 +171,7 @@ struct stateless_start *stateless_start_new(struct run *r, int source)
 
     struct stateless_start *s = heap_zalloc(sizeof *s);
     s->plan = r->plan;
+    s->tables = r->store->tables;
     start_add_readers(s, r, source, &room);
     for (size_t i = 0; i < s->n; i++)
         if (s->routes[i].is_inside || s->routes[i].n_arguments > 0 ||
@@ -184,12 +192,51 @@ void stateless_start_free(struct stateless_start *s)
     heap_free(s);
 }
 
+// --- a worker's tables. Operators ask for columns only when they open, on the job's thread ---
+
+static int start_columns(struct tables *t, int table, const char *const **names,
+                         const char *const **types)
+{
+    struct tables *job = container_of(t, struct start_worker, tables)->start->tables;
+
+    return job->ops->columns(job, table, names, types);
+}
+
+static int start_primary_key(struct tables *t, int table, const char *const **names)
+{
+    struct tables *job = container_of(t, struct start_worker, tables)->start->tables;
+
+    return job->ops->primary_key(job, table, names);
+}
+
+static int start_get(struct tables *t, int table, const struct value *key, int n_key,
+                     struct arena *a, struct value *row, struct err *e)
+{
+    struct start_worker *w = container_of(t, struct start_worker, tables);
+    struct shared_lookup x = {table, key, n_key, &w->encoded, a};
+    bool may_read = !w->result.has_handover || fail_switch("pool_reads_after_handover");
+    uint32_t version = may_read ? lookup_cache_copy(t->lookups, &x, row) : 0;
+
+    (void)e;
+    if (w->result.rows_version == 0)
+        w->result.rows_version = version;
+    return version != 0 ? 0 : LEAT_EAGAIN;
+}
+
+static const struct tables_ops start_tables_ops = {
+    .get = start_get, .columns = start_columns, .primary_key = start_primary_key};
+
+// --- creating workers ---
+
 struct start_worker *start_worker_new(const struct stateless_start *s)
 {
     struct start_worker *w = heap_zalloc(sizeof *w);
 
     w->start = s;
-    w->run = (struct run){.plan = s->plan, .worker = w};
+    w->tables.ops = &start_tables_ops;
+    w->tables.lookups = s->tables != NULL ? s->tables->lookups : NULL;
+    w->store.tables = &w->tables;
+    w->run = (struct run){.plan = s->plan, .store = &w->store, .worker = w};
     w->ops = heap_zalloc(s->n * sizeof *w->ops);
     w->copies = heap_zalloc(s->n_fns * sizeof *w->copies + 1);
     for (size_t i = 0; i < s->n_fns; i++)
@@ -332,6 +379,16 @@ bool run_reads_source_events(const struct run *r)
            r->n_followers > 0 || r->overrun.known;
 }
 
+// A tracer locks the rows that are read. Once rows have expired, a join counts late records.
+static bool start_lookup_holds(const struct run *r, const struct start_result *x,
+                               const struct operator *join)
+{
+    bool is_current = x->rows_version == 0 || x->rows_version == r->store->tables->lookups->version;
+
+    return (is_current || fail_switch("pool_keeps_stale_rows")) && r->tracer == NULL &&
+           join->marks[MARK_ROWS] == horizon_mark_unset(MARK_ROWS);
+}
+
 bool start_result_is_usable(const struct run *r, const struct start_result *x)
 {
     if (x->start == NULL || r->keys != NULL || r->witness != NULL ||
@@ -340,7 +397,8 @@ bool start_result_is_usable(const struct run *r, const struct start_result *x)
     for (uint64_t left = x->routes; left != 0; left &= left - 1) {
         const struct start_route *to = &x->start->routes[__builtin_ctzll(left)];
 
-        if (to->job->checks_fields || to->job->process != to->type->process)
+        if (to->job->checks_fields || to->job->process != to->type->process ||
+            (to->looks_up && !start_lookup_holds(r, x, to->op)))
             return false;
     }
     return true;

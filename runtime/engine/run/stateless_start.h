@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Speculative execution of a plan's stateless start: the operators after a source whose results
-// depend on the record alone (operator_type.is_parallel), up to and including a `to`.
+// depend on the record alone (operator_type.is_parallel), up to and including a `to`. A join with a
+// table is among them if the job caches its rows (pipeline/lookup_cache.h).
 //
 // A worker of the pool has instances of those operators, in a run of its own. It passes a record
 // through them, depth first as the job would, and lists the effects in their order:
@@ -12,13 +13,16 @@
 // When the record's turn comes, the job applies that list instead of running the start.
 //
 // Invariants:
-//   1. A worker reads only the plan and the record, and changes nothing that the job owns.
+//   1. A worker reads only the plan, the record and that cache, and changes nothing of the job's.
 //   2. A worker reports no error. An operator that fails there, or whose Lua function needs more
 //      than the record (fn_ops.copy_pure), gets a handover, and so the job meets the error itself.
 //   3. The job applies a list inside run_enter, so a later failure undoes it like any other work.
 //   4. The job may ignore a list. It does whenever something must see each operator's input: the
 //      profiler, the search for misspelt fields, or a tracer that would take a lock there.
 //   5. The start is a tree whose operators emit once at most, so a record takes each route once.
+//   6. A list that rests on cached rows is ignored if any table has been written since. A worker
+//      reads no row after a handover, which may write one. For a row that is not cached, or that it
+//      may not read, the join gets a handover.
 #ifndef LEAT_ENGINE_RUN_STATELESS_START_H
 #define LEAT_ENGINE_RUN_STATELESS_START_H
 
@@ -36,8 +40,9 @@ struct start_result {
     struct start_effect *first;
     struct operator *keyed; // the job's operator of the last handover that has `hash_key`, or NULL
     uint64_t key_hash;
-    bool has_locks;    // a tracer would note a key inside the start (run_trace.c)
-    bool has_handover; // so the result also points into the arena of the event's view
+    uint32_t rows_version; // the version of the cache from which it has read rows; 0: none
+    bool has_locks;        // a tracer would note a key inside the start (run_trace.c)
+    bool has_handover;     // so the result also points into the arena of the event's view
 };
 
 // The values of an operator's arguments that it has not asked for yet.

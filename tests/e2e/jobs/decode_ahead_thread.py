@@ -200,6 +200,37 @@ class Json(Case):
                         len(made["chosen: table _leat_parked"]))
 
 
+class Lookups(Case):
+    """Joins with a table that a few of the same records write, so that cached rows go stale."""
+    JOB = """local labels = table "labels" [[ code integer primary key, label text ]]
+        local input = from "in"
+        input :where "label ~= nil" :select { "code", "label" } :into(labels)
+        input :select { "code", "n" } {joins} :to "{name}.out" """
+    JOINS = {"inner": ':join(labels, { as = "a", on = "code" })',
+             "left": """:join(labels, { as = "a", on = "code + 1", kind = "left" })
+                 :by "code" :join(labels, { as = "b", kind = "left" })"""}
+
+    def send(self, server: Server) -> None:
+        with server.connect() as c:
+            for at in range(0, RECORDS, 10):
+                rows = [{"n": n, "code": self.rnd.randrange(5)}
+                        | ({"label": f"v{n}"} if n % 900 < 2 else {}) for n in range(at, at + 10)]
+                data = batch([(None, json.dumps(r).encode()) for r in rows], timestamp=T0 + at)
+                self.assertEqual(c.produce("in", 0, data)[0], 0)
+
+    @needs_test_build
+    def test_workers_join_with_the_current_rows(self) -> None:
+        self.fill({name: self.JOB.replace("{joins}", joins).replace("{name}", name)
+                   for name, joins in self.JOINS.items()}, 1, self.send)
+        made = self.same_in_all_ways(RECORDS)[0]
+        self.workers = 1  # it is less far ahead, so its rows are still current at the next write
+        compare("with one worker", made, self.outcome("always")[0])
+        for control in "pool_keeps_stale_rows", "pool_reads_after_handover":
+            wrong = self.outcome("always", fail=control)[0]
+            for topic in "inner: topic inner.out/0", "left: topic left.out/0":
+                self.assertTrue(wrong[topic] != made[topic], f"{control}, {topic}")
+
+
 def nice_of_workers(server: Server) -> list[int]:
     threads = Path(f"/proc/{server.process.pid}/task").glob("*/comm")
     return [os.getpriority(os.PRIO_PROCESS, int(name.parent.name)) for name in threads

@@ -87,9 +87,40 @@ static void a_cache_grows_only_while_pages_are_read(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
+static int appended_after(struct db *db, const char *sql, int64_t queued_bytes)
+{
+    assert_int_equal(db_exec(db, sql, NULL), 0);
+    return db_measure_commit(db, queued_bytes).appended_percent;
+}
+
+static void appending_is_told_from_rewriting(void **state)
+{
+    char dir[] = "/tmp/leat-db-XXXXXX", path[64];
+    struct db *db;
+    const char *append = "with recursive c(i) as (select 1 union all select i + 1 from c limit "
+                         "2000) insert into t select 2, zeroblob(3000) from c";
+    const char *enqueue = "begin; delete from q; insert into q values (zeroblob(5000000)); commit";
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/t.db", dir);
+    assert_int_equal(
+        db_open(&db, path, &(struct db_options){.mode = DB_WRITER, .create = true}, NULL), 0);
+    assert_int_equal(appended_after(db, "create table t (n, pad); create table q (batch)", 0), 0);
+    assert_in_range(appended_after(db, append, 0), 95, 100);
+    assert_int_equal(appended_after(db, "update t set n = n + 1", 0), 0);
+    for (int i = 0; i < 2; i++) // the second time, the file does not grow
+        assert_in_range(appended_after(db, enqueue, 5000000), 95, 100);
+    assert_int_equal(appended_after(db, "insert into t values (2, 2)", 0), 0); // too small to count
+    db_close(db);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(dir), 0);
+}
+
 int suite_db_cache(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(an_ineffective_cache_is_released),
+                                       cmocka_unit_test(appending_is_told_from_rewriting),
                                        cmocka_unit_test(a_cache_grows_only_while_pages_are_read)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

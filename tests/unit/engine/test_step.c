@@ -100,6 +100,12 @@ static void test_slow_writing(void **state)
     assert_int_equal(step_collect_records(0, INT64_MAX), 1000000);
     assert_int_equal(step_collect_records(100000, 5000), 100000);
     assert_int_equal(step_collect_records(7, 5000), 7);
+
+    // A write that only appends is no reason for larger steps.
+    assert_int_equal(step_counted_write_ms(400, 0), 400);
+    assert_int_equal(step_counted_write_ms(400, 75), 400);
+    assert_int_equal(step_counted_write_ms(400, 95), 80);
+    assert_int_equal(step_counted_write_ms(400, 100), 0);
 }
 
 // The table in step.h, whole: an event that has no entry here cannot happen in that stage.
