@@ -261,6 +261,7 @@ static int64_t timestamp_of(const struct input_source *s, const struct input_raw
     return is_dated_here && t > raw->now && t - raw->now > p->ahead_ms ? raw->now : t;
 }
 
+// The key stays bytes: to test it for text would load a record that the job need not read at all.
 inline void input_identify(const struct input_source *s, const struct input_raw *raw,
                            struct event *ev)
 {
@@ -273,7 +274,7 @@ inline void input_identify(const struct input_source *s, const struct input_raw 
         .offset = r->offset,
         .timestamp = timestamp,
         .time = timestamp,
-        .key = {.type = value_of_key(r->key).type, .s = r->key}, // a copy would stall (token_set)
+        .key = {.type = bytes_is_null(r->key) ? VALUE_MISSING : VALUE_BYTES, .s = r->key},
         .key_raw = r->key,
     };
 }
@@ -282,6 +283,7 @@ int input_decode(const struct input_source *s, const struct input_raw *raw, stru
                  struct err *e)
 {
     input_identify(s, raw, ev);
+    ev->key.type = value_of_key(raw->record->key).type;
 
     int rc = decode(s, raw, ev, e);
     if (input_awaits(rc))
