@@ -583,7 +583,57 @@ static void process_conditions(const struct operator *o, struct diagnostics *out
     condition_list(&((const struct process *)o)->keyed.spellings.warning, out);
 }
 
+// --- stripes ---
+
+static const char *process_obstacle(const struct plan_node *n)
+{
+    struct fn *const fns[] = {settings_of(n)->on, settings_of(n)->timer, settings_of(n)->upgrade};
+
+    for (size_t i = 0; i < ARRAY_LEN(fns); i++)
+        if (fns[i] != NULL && fact_may(fn_facts(fns[i])->uses_db))
+            return "its functions may use ctx.db";
+    return NULL;
+}
+
+// With a ttl, the first record sets MARK_OLDEST, which a stripe must not do.
+static bool process_lend(struct operator *o, struct operator *const *instances, int n)
+{
+    static const uint8_t nothing_pending = 0;
+    struct process *p = (struct process *)o;
+
+    if ((p->keyed.ttl_ms > 0 && o->marks[MARK_OLDEST] == horizon_mark_unset(MARK_OLDEST)) ||
+        !keyed_can_lend(&p->keyed, n))
+        return false;
+    state_edits_end(&p->drafts);
+    for (int i = 0; i < n; i++) {
+        struct process *to = (struct process *)instances[i];
+
+        to->version = p->version;
+        to->disorder_ms = p->disorder_ms;
+        to->pending_mode = &nothing_pending;
+        arena_init(&to->arena);
+        state_edits_init(&to->drafts, &to->keyed);
+        keyed_lend(&p->keyed, i, &to->keyed, &to->op);
+    }
+    return true;
+}
+
+static bool process_reclaim(struct operator *instance, bool is_aborted)
+{
+    struct process *p = (struct process *)instance;
+
+    if (!is_aborted)
+        state_edits_end(&p->drafts);
+    end_step(p);
+    arena_deinit(&p->arena);
+    return keyed_reclaim(&p->keyed);
+}
+
+static const struct stripe_hooks process_stripes = {
+    .obstacle = process_obstacle, .lend = process_lend, .reclaim = process_reclaim};
+
 static const struct operator_type operator_process = {
+    .stripes = &process_stripes,
     .size = sizeof(struct process),
     .open = process_open,
     .process = process_process,

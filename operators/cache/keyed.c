@@ -24,6 +24,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/state_blocks.h"
 
@@ -84,7 +85,7 @@ static void set_next(struct keyed *k, struct keyed_entry *x, int64_t next)
     if (x->next == next)
         return;
     x->next = next;
-    due_queue_set(&k->queue, &x->due, next);
+    due_queue_set(&part_of(k, x)->queue, &x->due, next);
 }
 
 // An entry is in the queue exactly when it has a timer, and the flush will find it if it is dirty.
@@ -120,7 +121,7 @@ bool keyed_expired(const struct keyed *k, const struct keyed_body *b, int64_t ti
 void keyed_list_dirty(struct keyed *k, struct keyed_entry *x)
 {
     x->rows.dirty = true;
-    rowcache_list(&k->cache, &x->cached);
+    rowcache_list(&part_of(k, x)->cache, &x->cached);
 }
 
 // Copies the body into the entry. A heap block is kept for later bodies, unless they are small.
@@ -148,9 +149,9 @@ void keyed_set_body(struct keyed *k, struct keyed_entry *x, struct bytes body, i
 {
     if (k->op->has_deadlines && !x->unindexed)
         keyed_deadlines_changing(k, x);
-    k->cache.bytes -= x->heap_bytes;
+    part_of(k, x)->cache.bytes -= x->heap_bytes;
     copy_body(x, body);
-    k->cache.bytes += x->heap_bytes;
+    part_of(k, x)->cache.bytes += x->heap_bytes;
     set_next(k, x, next);
     keyed_list_dirty(k, x);
     DEBUG_ASSERT(entry_is_sound(x));
@@ -205,19 +206,21 @@ static struct keyed_entry *entry_new(struct keyed *k, struct bytes key,
                                      const struct value *parts, struct arena *a)
 {
     struct value *plain = arena_alloc(a, (size_t)k->n_key * sizeof(*plain));
+    int part = k->n_parts > 1 ? stripe_of(rowcache_hash(key), k->n_parts) : 0;
     struct keyed_entry *x;
 
     key_spellings_note(&k->spellings, parts);
     group_key_plain(parts, k->n_key, plain);
-    x = slab_alloc(&k->slabs, keyblock_size(sizeof(*x), key, plain, k->n_key));
+    x = slab_alloc(&k->parts[part].slabs, keyblock_size(sizeof(*x), key, plain, k->n_key));
     keyblock_init(x, sizeof(*x), key, plain, k->n_key);
+    x->part = (unsigned)part & 0x7fU;
     x->body = bytes_of(x->small, 0);
     x->next = KEYED_NEVER;
     x->rows = (struct keyed_rows){.timer_at = KEYED_NEVER, .ttl_at = KEYED_NEVER};
     return x;
 }
 
-static size_t entry_bytes(const struct keyed_entry *x)
+size_t keyed_entry_bytes(const struct keyed_entry *x)
 {
     return keyblock_bytes(sizeof(*x), &x->k) + x->heap_bytes + 2 * sizeof(struct queue_slot);
 }
@@ -226,7 +229,8 @@ static void entry_free(struct keyed *k, struct keyed_entry *x)
 {
     k->fired = NULL;
     copy_body(x, BYTES_NULL);
-    slab_free(&k->slabs, x, keyblock_size(sizeof(*x), x->k.key, x->k.array.items, k->n_key));
+    slab_free(&part_of(k, x)->slabs, x,
+              keyblock_size(sizeof(*x), x->k.key, x->k.array.items, k->n_key));
 }
 
 // Frees an entry that has left the cache. Its row in `timers` still says when to look at the key.
@@ -235,8 +239,8 @@ static void entry_drop(void *owner, struct cached *c)
     struct keyed *k = owner;
     struct keyed_entry *x = entry_of(c);
 
-    due_queue_set(&k->queue, &x->due, KEYED_NEVER);
-    k->cache.bytes -= entry_bytes(x);
+    due_queue_set(&part_of(k, x)->queue, &x->due, KEYED_NEVER);
+    part_of(k, x)->cache.bytes -= keyed_entry_bytes(x);
     entry_free(k, x);
 }
 
@@ -268,15 +272,17 @@ static int entry_read(struct keyed *k, struct keyed_entry *x, struct err *e)
 
 static void entry_add(struct keyed *k, struct keyed_entry *x)
 {
-    k->cache.bytes += entry_bytes(x);
-    rowcache_add(&k->cache, x->k.key, &x->cached);
+    part_of(k, x)->cache.bytes += keyed_entry_bytes(x);
+    rowcache_add(&part_of(k, x)->cache, x->k.key, &x->cached);
     DEBUG_ASSERT(entry_is_sound(x));
 }
 
 static void clear(struct keyed *k)
 {
-    due_queue_clear(&k->queue);
-    rowcache_clear(&k->cache, entry_drop, k);
+    for (struct keyed_part *p = k->own; p < k->own_end; p++) {
+        due_queue_clear(&p->queue);
+        rowcache_clear(&p->cache, entry_drop, k);
+    }
     dueindex_forget(&k->timers);
     dueindex_forget(&k->ttl);
     dueindex_forget(&k->deadlines);
@@ -313,7 +319,7 @@ static int load_row(void *arg, const struct state_key *key, struct bytes row)
     const struct key_loading *l = arg;
     struct keyed *k = l->k;
 
-    if (k->cache.bytes + (k->indexing ? 0 : row.n) > l->bytes_max)
+    if (keyed_cache_bytes(k) + (k->indexing ? 0 : row.n) > l->bytes_max)
         return LOAD_FULL;
     arena_reset(&k->arena);
     if (keyed_encode(&k->scratch, key->parts, k->n_key, NULL) != 0)
@@ -349,7 +355,7 @@ static int load_within(struct keyed *k, size_t bytes, struct err *e)
     int rc = read_marker(k, e);
     struct key_loading l = {k, rc == 1 ? bytes : operator_memory_limit(k->op, PRELOAD_BYTES)};
 
-    ASSERT(k->cache.entries.n == 0);
+    ASSERT(keyed_cache_bytes(k) == 0);
     k->marked = rc == 1;
     if (rc >= 0 && (k->marked || (k->fast && !k->outgrown && !operator_may_defer(k->op)))) {
         rc = run_states(k->op->run)->ops->scan(k->state, 0, 1, load_row, &l, e);
@@ -426,17 +432,24 @@ static bool is_storable(const struct value *parts, int n)
     return true;
 }
 
+static struct rowcache *cache_of(const struct keyed *k, uint64_t hash)
+{
+    return &k->parts[stripe_of(hash, k->n_parts)].cache;
+}
+
 // A timer runs as a record, and so looks up the entry that keyed_next has just returned.
 static struct cached *find_cached(struct keyed *k, struct bytes key)
 {
-    struct cached *c = k->fired != NULL ? &k->fired->cached : rowcache_guess(&k->cache, key);
+    uint64_t hash = k->fired != NULL ? 0 : rowcache_hash(key);
+    struct cached *c =
+        k->fired != NULL ? &k->fired->cached : rowcache_guess_hash(cache_of(k, hash), hash);
 
     k->fired = NULL;
     if (c == NULL)
         return NULL;
     prefetch_entry(entry_of(c));
     if (!bytes_eq_short(entry_of(c)->k.key, key))
-        return rowcache_find(&k->cache, key);
+        return rowcache_find(cache_of(k, rowcache_hash(key)), key);
     c->recent = true;
     return c;
 }
@@ -457,6 +470,8 @@ int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_en
         *out = entry_of(c);
         return (*out)->deferred ? undefer(k, *out, e) : 0;
     }
+    if (k->is_stripe && !is_storable(parts, k->n_key))
+        return LEAT_EKEY;
     arena_reset(&k->arena);
     x = entry_new(k, buf_bytes(&k->scratch), parts, &k->arena);
     rc = is_absent(k, x) && is_storable(parts, k->n_key) ? 0 : entry_read(k, x, e);
@@ -465,8 +480,8 @@ int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_en
         return rc;
     }
     entry_add(k, x);
-    if (k->whole)
-        rowcache_list(&k->cache, &x->cached); // so that the commit drops it if it stays empty
+    if (k->whole) // so that the commit drops it if it stays empty
+        rowcache_list(&part_of(k, x)->cache, &x->cached);
     *out = x;
     return 0;
 }
@@ -512,9 +527,9 @@ uint64_t keyed_hash_key(const struct value *key, struct buf *scratch)
 // call prefetches the slot of its own key, and the entry of the previous call's key.
 void keyed_prefetch(struct keyed *k, uint64_t hash)
 {
-    struct cached *c = rowcache_guess_hash(&k->cache, k->announced);
+    struct cached *c = rowcache_guess_hash(cache_of(k, k->announced), k->announced);
 
-    rowcache_prefetch(&k->cache, hash);
+    rowcache_prefetch(cache_of(k, hash), hash);
     if (c != NULL)
         prefetch_entry(entry_of(c));
     k->announced = hash;
@@ -524,13 +539,31 @@ void keyed_prefetch(struct keyed *k, uint64_t hash)
 
 int64_t keyed_due(struct keyed *k)
 {
-    int64_t due, first;
+    int64_t first;
 
     // After an error the operator is due at once: that call meets the error again and reports it.
     if ((!k->loaded && load(k, NULL) != 0) || dueindex_first(&k->timers, &first, NULL) != 0)
         return INT64_MIN;
-    due = due_queue_first_at(&k->queue);
-    return first < due ? first : due;
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        first = min_i64(first, due_queue_first_at(&p->queue));
+    return first;
+}
+
+// Returns the cached entry whose timer is first by time and key, or NULL.
+static struct keyed_entry *first_queued(const struct keyed *k)
+{
+    struct keyed_entry *first = NULL;
+
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++) {
+        if (first != NULL && due_queue_first_at(&p->queue) > first->next)
+            continue;
+        struct due_link *link = due_queue_first(&p->queue);
+
+        if (link != NULL && (first == NULL || entry_due(link)->next < first->next ||
+                             is_before(link, &first->due.heap)))
+            first = entry_due(link);
+    }
+    return first;
 }
 
 // A key's row in `timers` was taken. The queue has the key now, and the flush writes a new row.
@@ -554,8 +587,7 @@ int keyed_next(struct keyed *k, int64_t w, struct keyed_entry **out, struct err 
     if (loading < 0)
         return loading;
     for (;;) {
-        struct due_link *link = due_queue_first(&k->queue);
-        struct keyed_entry *x = link != NULL ? entry_due(link) : NULL;
+        struct keyed_entry *x = first_queued(k);
         int64_t first;
         int rc = dueindex_first(&k->timers, &first, e);
 
@@ -609,44 +641,59 @@ int keyed_resume(struct keyed *k, const struct value *key, struct err *e)
 static void prefetch_removal(const struct keyed *k, const struct keyed_entry *x)
 {
     if (k->whole && x->body.n == 0)
-        rowcache_prefetch(&k->cache, rowcache_hash(x->k.key));
+        rowcache_prefetch(&part_of(k, x)->cache, rowcache_hash(x->k.key));
 }
 
 // A cache with all keys needs no entry to know that a key is absent.
-void keyed_committed(struct keyed *k)
+static void clean_part(struct keyed *k, struct rowcache *c)
 {
-    size_t n = k->cache.n_dirty;
+    size_t n = c->n_dirty;
 
-    ASSERT(k->n_reindexed == k->n_unindexed);
-    keyed_deadlines_forget(k);
-    rowcache_unlist_all(&k->cache);
+    rowcache_unlist_all(c);
     for (size_t i = 0; i < n; i++) {
-        struct keyed_entry *x = entry_of(k->cache.dirty[i]);
+        struct keyed_entry *x = entry_of(c->dirty[i]);
 
         if (i + PREFETCH_AHEAD < n)
-            prefetch_entry(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
+            prefetch_entry(entry_of(c->dirty[i + PREFETCH_AHEAD]));
         if (i + PREFETCH_AHEAD / 2 < n)
-            prefetch_removal(k, entry_of(k->cache.dirty[i + PREFETCH_AHEAD / 2]));
+            prefetch_removal(k, entry_of(c->dirty[i + PREFETCH_AHEAD / 2]));
         x->rows.dirty = false;
         if (k->whole && x->body.n == 0) {
-            rowcache_remove(&k->cache, x->k.key);
+            rowcache_remove(c, x->k.key);
             entry_drop(k, &x->cached);
         }
     }
+}
+
+void keyed_committed(struct keyed *k)
+{
+    ASSERT(k->n_reindexed == k->n_unindexed);
+    keyed_deadlines_forget(k);
+    for (struct keyed_part *p = k->own; p < k->own_end; p++)
+        clean_part(k, &p->cache);
     k->pressed = false;
 }
 
 size_t keyed_held(const struct keyed *k)
 {
-    return k->cache.bytes + spill_filter_bytes(&k->evicted);
+    return keyed_cache_bytes(k) + spill_filter_bytes(&k->evicted);
+}
+
+static struct cached *evict_from_largest(struct keyed *k)
+{
+    struct keyed_part *largest = k->own;
+
+    for (struct keyed_part *p = k->own; p < k->own_end; p++)
+        largest = p->cache.bytes > largest->cache.bytes ? p : largest;
+    return rowcache_evict(&largest->cache);
 }
 
 void keyed_shrink(struct keyed *k, size_t bytes)
 {
     struct cached *c;
 
-    k->pressed = k->marked && k->cache.bytes > bytes;
-    while (!k->marked && keyed_held(k) > bytes && (c = rowcache_evict(&k->cache)) != NULL) {
+    k->pressed = k->marked && keyed_cache_bytes(k) > bytes;
+    while (!k->marked && keyed_held(k) > bytes && (c = evict_from_largest(k)) != NULL) {
         k->whole = false;
         if (k->filtered && entry_of(c)->rows.stored) {
             spill_filter_reserve(&k->evicted, 64 + bytes / FILTER_SHARE);
@@ -671,6 +718,13 @@ static int open_state(struct keyed *k, const char *const *names, struct err *e)
     return s->ops->open(s, &spec, &k->state, e);
 }
 
+struct keyed_part keyed_empty_part(const struct keyed *k)
+{
+    return (struct keyed_part){
+        .cache = {.borrows = true},
+        .queue = {.heap.is_before = is_before, .prefetch = prefetch_due, .with_fifo = k->fast}};
+}
+
 int keyed_open(struct keyed *k, struct operator *o, int64_t ttl_ms, struct err *e)
 {
     static const char *const own_key[] = {"key"};
@@ -683,9 +737,11 @@ int keyed_open(struct keyed *k, struct operator *o, int64_t ttl_ms, struct err *
                         .n_key = o->node->n_key_names > 0 ? o->node->n_key_names : 1,
                         .timers = {.encode = keyed_encode},
                         .ttl = {.encode = keyed_encode},
-                        .cache = {.borrows = true},
-                        .queue = {.heap.is_before = is_before, .prefetch = prefetch_due}};
-    k->queue.with_fifo = k->fast;
+                        .parts = &k->first,
+                        .n_parts = 1,
+                        .own = &k->first,
+                        .own_end = &k->first + 1};
+    k->first = keyed_empty_part(k);
     arena_init(&k->arena);
     for (int i = 0; i < k->n_key; i++)
         key_spellings_watch(&k->spellings, o, k->n_key, i, LOGICAL_ANY);
@@ -702,6 +758,8 @@ void keyed_close(struct keyed *k)
     if (k->op == NULL)
         return;
     clear(k);
+    if (k->parts != &k->first)
+        heap_free(k->parts);
     dueindex_close(&k->timers);
     dueindex_close(&k->ttl);
     dueindex_close(&k->deadlines);

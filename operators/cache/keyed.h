@@ -13,6 +13,9 @@
 //
 // Cached entries that have timers are also in a queue, ordered by first timer and then by key.
 // While all keys are cached, that queue serves alone and `timers` is not written (keyed.c).
+//
+// The cache and the queue have one part, until the operator is first lent to stripes
+// (runtime/engine/stripes/stripes.h). From then on there is a part for each stripe.
 #ifndef LEAT_OPERATORS_CACHE_KEYED_H
 #define LEAT_OPERATORS_CACHE_KEYED_H
 
@@ -58,7 +61,8 @@ struct keyed_entry {
         bool dirty;               // the entry has changed since it was stored
     } rows;
     struct cached cached;
-    bool deferred;       // timers are suspended until a failed record of this key is retried
+    bool deferred : 1;   // timers are suspended until a failed record of this key is retried
+    uint8_t part : 7;    // the index in keyed.parts
     bool unindexed;      // the entry is in keyed.unindexed
     uint32_t heap_bytes; // size of the heap block that holds the body; 0: it is in `small`
     uint8_t small[KEYED_SMALL_BYTES];
@@ -70,6 +74,14 @@ struct keyed_unindexed {
     int64_t indexed_at; // the time of that row; KEYED_NEVER: there is none
 };
 
+// The cached keys of one stripe.
+struct keyed_part {
+    struct rowcache cache;  // holds struct keyed_entry
+    struct due_queue queue; // the entries that have timers
+    struct slabs slabs;     // memory for new entries
+    char padding[64];       // against false sharing
+};
+
 struct keyed {
     struct operator *op;
     int64_t ttl_ms; // how long unused state is kept, in event time; 0: forever
@@ -77,9 +89,11 @@ struct keyed {
     struct state *state;
     struct keyed_entry *fired; // the result of keyed_next, until the next lookup; or NULL
     struct dueindex timers, ttl;
-    struct rowcache cache;  // holds struct keyed_entry
-    struct due_queue queue; // the cached entries that have timers
-    struct slabs slabs;     // memory of the entries
+    struct keyed_part first; // the only part, until the cache is split
+    struct keyed_part *parts;
+    int n_parts;
+    struct keyed_part *own, *own_end; // all parts; in a stripe's instance, only its own
+    bool is_stripe;         // whether this is such an instance, which cannot reach the store
     bool fast;              // whether the fast path "keyed" is on
     bool loaded;            // whether the marker has been read, and `whole` is known
     bool whole;             // whether every stored key is in the cache
@@ -155,5 +169,14 @@ size_t keyed_held(const struct keyed *k);
 void keyed_shrink(struct keyed *k, size_t bytes);
 bool keyed_overflows(struct keyed *k);
 int keyed_spill(struct keyed *k, bool first, struct err *e) LEAT_CHECKED;
+
+// --- keyed_stripes.c ---
+
+// Tests whether stripes can serve the keys without the store. Splits the cache into n parts if so.
+bool keyed_can_lend(struct keyed *k, int n);
+// Sets up `to` for a stripe's instance `o` of the operator.
+void keyed_lend(const struct keyed *k, int stripe, struct keyed *to, struct operator *o);
+// Ends that. Returns false if the stripe has seen a new spelling of a key, which only `k` may note.
+bool keyed_reclaim(struct keyed *from);
 
 #endif

@@ -139,15 +139,16 @@ static int take_ttl(void *arg, const struct due_row *row, struct err *e)
 static int sweep(struct keyed *k, struct err *e)
 {
     struct ttl_sweep s = {.keyed = k, .keys_left = 1};
-    size_t bytes_max = 2 * k->cache.bytes + BATCH_BYTES; // each visited key is loaded
+    size_t bytes_max = 2 * keyed_cache_bytes(k) + BATCH_BYTES; // each visited key is loaded
     int64_t w = k->op->watermark, first;
     int rc = 0;
 
     if (k->ttl_ms <= 0)
         return 0;
-    for (size_t i = 0; i < k->cache.n_dirty; i++)
-        s.keys_left += 2 * entry_of(k->cache.dirty[i])->rows.dirty;
-    while (rc == 0 && s.keys_left > 0 && k->cache.bytes < bytes_max) {
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        for (size_t i = 0; i < p->cache.n_dirty; i++)
+            s.keys_left += 2 * entry_of(p->cache.dirty[i])->rows.dirty;
+    while (rc == 0 && s.keys_left > 0 && keyed_cache_bytes(k) < bytes_max) {
         rc = dueindex_first(&k->ttl, &first, e);
         if (rc < 0 || first >= w)
             break;
@@ -252,23 +253,32 @@ static bool list_unindexed(struct keyed *k, size_t most)
 {
     void *c;
 
-    for (size_t i = 0; hashmap_next(&k->cache.entries, &i, NULL, &c);) {
-        struct keyed_entry *x = entry_of(c);
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        for (size_t i = 0; hashmap_next(&p->cache.entries, &i, NULL, &c);) {
+            struct keyed_entry *x = entry_of(c);
 
-        if (x->next >= x->rows.timer_at || x->rows.dirty || fail_switch("keyed_skips_index"))
-            continue;
-        if (most-- == 0)
-            return false;
-        keyed_list_dirty(k, x);
-    }
+            if (x->next >= x->rows.timer_at || x->rows.dirty || fail_switch("keyed_skips_index"))
+                continue;
+            if (most-- == 0)
+                return false;
+            keyed_list_dirty(k, x);
+        }
     return true;
+}
+
+static bool has_queued_timers(const struct keyed *k)
+{
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        if (due_queue_count(&p->queue) > 0)
+            return true;
+    return false;
 }
 
 // Writes or deletes the marker. `live` is the memory of the keys that stay after the commit.
 static int write_marker(struct keyed *k, size_t live, struct err *e)
 {
     const struct states_ops *ops = run_states(k->op->run)->ops;
-    bool has_timers = due_queue_count(&k->queue) > 0;
+    bool has_timers = has_queued_timers(k);
     bool wanted = k->fast && k->whole && !k->pressed && has_timers &&
                   live <= operator_resident_limit(k->op, RESIDENT_BYTES) &&
                   !operator_may_defer(k->op);
@@ -297,28 +307,41 @@ static int rewrite_table(struct keyed *k, struct err *e)
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0, far = 4 * PREFETCH_AHEAD; hashmap_next(&k->cache.entries, &i, NULL, &c);) {
-        entry_of(c)->rows.stored = false;
-        keyed_list_dirty(k, entry_of(c));
-        if (hashmap_next(&k->cache.entries, &far, NULL, &c))
-            prefetch_line(c);
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++) {
+        const struct hashmap *m = &p->cache.entries;
+
+        for (size_t i = 0, far = 4 * PREFETCH_AHEAD; hashmap_next(m, &i, NULL, &c);) {
+            entry_of(c)->rows.stored = false;
+            keyed_list_dirty(k, entry_of(c));
+            if (hashmap_next(m, &far, NULL, &c))
+                prefetch_line(c);
+        }
     }
     return 0;
+}
+
+// Returns the i-th dirty entry, and prefetches a later one.
+static struct keyed_entry *dirty_entry(const struct rowcache *c, size_t i)
+{
+    if (i + PREFETCH_AHEAD < c->n_dirty)
+        prefetch_head(entry_of(c->dirty[i + PREFETCH_AHEAD]));
+    return entry_of(c->dirty[i]);
 }
 
 // Decides how a cache with all keys is written, which may make more entries dirty.
 static int prepare_whole(struct keyed *k, struct err *e)
 {
-    size_t live = k->cache.bytes, changed = 0, clean = k->cache.entries.n - k->cache.n_dirty;
+    size_t live = keyed_cache_bytes(k), changed = 0, clean = 0;
     int rc;
 
-    for (size_t i = 0; i < k->cache.n_dirty; i++) {
-        const struct keyed_entry *x = entry_of(k->cache.dirty[i]);
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++) {
+        clean += p->cache.entries.n - p->cache.n_dirty;
+        for (size_t i = 0; i < p->cache.n_dirty; i++) {
+            const struct keyed_entry *x = dirty_entry(&p->cache, i);
 
-        if (i + PREFETCH_AHEAD < k->cache.n_dirty)
-            prefetch_head(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
-        changed += x->rows.stored && x->rows.dirty;
-        live -= x->body.n == 0 ? sizeof(*x) + x->k.key.n + x->heap_bytes : 0;
+            changed += x->rows.stored && x->rows.dirty;
+            live -= x->body.n == 0 ? sizeof(*x) + x->k.key.n + x->heap_bytes : 0;
+        }
     }
     rc = write_marker(k, live, e);
     if (rc == 0 && k->fast && changed >= REWRITE_ROWS && changed > 2 * clean &&
@@ -364,7 +387,7 @@ static int write_sorted(struct keyed *k, const struct keysort_item *items, size_
 int keyed_flush(struct keyed *k, struct err *e)
 {
     struct keysort_item *items;
-    size_t n = 0;
+    size_t n = 0, n_dirty = 0;
     int rc = sweep(k, e);
 
     if (rc == 0)
@@ -373,20 +396,21 @@ int keyed_flush(struct keyed *k, struct err *e)
         rc = keyed_deadlines_flush(k, e);
     if (rc == 0 && k->whole)
         rc = prepare_whole(k, e);
-    if (rc != 0 || k->cache.n_dirty == 0)
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        n_dirty += p->cache.n_dirty;
+    if (rc != 0 || n_dirty == 0)
         return rc;
-    items = heap_alloc(k->cache.n_dirty * sizeof(*items));
-    for (size_t i = 0; i < k->cache.n_dirty; i++) {
-        struct keyed_entry *x = entry_of(k->cache.dirty[i]);
+    items = heap_alloc(n_dirty * sizeof(*items));
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        for (size_t i = 0; i < p->cache.n_dirty; i++) {
+            struct keyed_entry *x = dirty_entry(&p->cache, i);
 
-        if (i + PREFETCH_AHEAD < k->cache.n_dirty)
-            prefetch_head(entry_of(k->cache.dirty[i + PREFETCH_AHEAD]));
-        if (x->body.n == 0 && !x->rows.stored && x->rows.timer_at == KEYED_NEVER &&
-            x->rows.ttl_at == KEYED_NEVER)
-            continue; // the key has no row, and needs none
-        if (x->rows.dirty)
-            items[n++].what = x;
-    }
+            if (x->body.n == 0 && !x->rows.stored && x->rows.timer_at == KEYED_NEVER &&
+                x->rows.ttl_at == KEYED_NEVER)
+                continue; // the key has no row, and needs none
+            if (x->rows.dirty)
+                items[n++].what = x;
+        }
     keysort(items, n, key_of);
     rc = write_sorted(k, items, n, e);
     heap_free(items);

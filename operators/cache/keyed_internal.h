@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The internals of the keyed state cache, shared by keyed.c and keyed_flush.c.
+// The internals of the keyed state cache, shared by keyed.c and the files named after it.
 #ifndef LEAT_OPERATORS_CACHE_KEYED_INTERNAL_H
 #define LEAT_OPERATORS_CACHE_KEYED_INTERNAL_H
 
@@ -21,6 +21,25 @@ static inline struct keyed_entry *entry_due(struct due_link *link)
     return container_of(link, struct keyed_entry, due.heap);
 }
 
+static inline struct keyed_part *part_of(const struct keyed *k, const struct keyed_entry *x)
+{
+    return &k->parts[x->part];
+}
+
+// Returns the memory of the cached entries.
+static inline size_t keyed_cache_bytes(const struct keyed *k)
+{
+    size_t bytes = 0;
+
+    for (const struct keyed_part *p = k->own; p < k->own_end; p++)
+        bytes += p->cache.bytes;
+    return bytes;
+}
+
+// Returns what an entry adds to the bytes of its cache.
+size_t keyed_entry_bytes(const struct keyed_entry *x);
+// Returns a part without entries.
+struct keyed_part keyed_empty_part(const struct keyed *k);
 // Finds the entry of a key that is given as its parts, loading it if necessary.
 int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_entry **out,
                      struct err *e) LEAT_CHECKED;

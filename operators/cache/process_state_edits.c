@@ -138,7 +138,7 @@ static void undo_flush(void *arg)
         set_state(arg, b, SEE_COPY);
 }
 
-void state_edits_flush(struct state_edits *d)
+static void pack_copies(struct state_edits *d, bool undo)
 {
     struct bytes key;
     void *value;
@@ -151,6 +151,18 @@ void state_edits_flush(struct state_edits *d)
             continue;
         ASSERT(working_copy->tree != NULL);
         set_state(working_copy, b, tree_packed(&working_copy->tree->root, &d->scratch));
-        run_undo_call(d->keyed->op->run, undo_flush, working_copy);
+        if (undo)
+            run_undo_call(d->keyed->op->run, undo_flush, working_copy);
     }
+}
+
+void state_edits_flush(struct state_edits *d)
+{
+    pack_copies(d, true);
+}
+
+void state_edits_end(struct state_edits *d)
+{
+    pack_copies(d, false);
+    state_edits_clear(d);
 }

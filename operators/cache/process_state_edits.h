@@ -53,5 +53,7 @@ int state_edits_edit(struct state_edits *d, struct keyed_entry *x, struct keyed_
 void state_edits_forget(struct state_edits *d, const struct keyed_entry *x);
 // Serializes the edited states into their cache entries. Call it before keyed_flush.
 void state_edits_flush(struct state_edits *d);
+// Between records: does that without undo, and frees the working copies.
+void state_edits_end(struct state_edits *d);
 
 #endif

@@ -24,6 +24,7 @@ struct slab {
     union cell *free;         // the cells that have been used and freed
     size_t unused;            // offset of the first cell that has never been used
     size_t n;                 // number of allocated objects
+    struct slabs *home;       // whose lists it is in
 };
 
 _Static_assert(sizeof(struct slab) <= FIRST_CELL && (FIRST_CELL + sizeof(union cell)) % 16 == 0,
@@ -76,7 +77,7 @@ void *slab_alloc(struct slabs *all, size_t n)
     s = all->room[size_class];
     if (s == NULL) {
         s = heap_alloc(SLAB_BYTES);
-        *s = (struct slab){.unused = FIRST_CELL};
+        *s = (struct slab){.unused = FIRST_CELL, .home = all};
         all->room[size_class] = s;
     }
     if (s->free != NULL) {
@@ -108,6 +109,7 @@ void slab_free(struct slabs *all, void *object, size_t n)
     }
     cell = (union cell *)object - 1;
     s = cell->slab;
+    all = s->home;
     DEBUG_ASSERT(s->n > 0);
     if (is_full(s, size_class))
         list_add(&all->room[size_class], s);

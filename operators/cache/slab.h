@@ -18,7 +18,7 @@ struct slabs {
 
 // Allocates n bytes, aligned to 16 and not zeroed. Large objects come from the heap.
 void *slab_alloc(struct slabs *all, size_t n);
-// Frees an object that slab_alloc(all, n) has returned.
+// Frees an object of n bytes. It may come from other slabs than `all`, if `plain` is the same.
 void slab_free(struct slabs *all, void *object, size_t n);
 
 #endif

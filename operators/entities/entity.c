@@ -60,7 +60,7 @@ int entity_find(struct operator *entity, struct bytes id, struct entity_state *o
 static int inspect(struct operator *entity, struct bytes id, struct entity_state *s, struct err *e)
 {
     struct keyed *keyed = &((struct entity *)entity)->keyed;
-    bool was_clean = keyed->cache.n_dirty == 0;
+    bool was_clean = keyed->first.cache.n_dirty == 0;
     int rc = entity_find(entity, id, s, e);
 
     if (was_clean) // drop the entry of an unknown id, since no commit follows that would

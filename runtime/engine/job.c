@@ -35,6 +35,7 @@
 #include "runtime/engine/job_outputs.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/job_sinks.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/engine/progress/progress_tracker.h"
 #include "runtime/engine/restore/lost_database.h"
 #include "runtime/engine/deploy/primary_version_position.h"
@@ -131,6 +132,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
         j->time_first = run_time_moves_first(j->time);
         job_deadlines_open(j);
         set_up_inputs(j);
+        j->stripes = stripes_new(j);
         job_gate_start(j);
         rc = job_sinks_open(j, e);
     }
@@ -149,6 +151,7 @@ void job_close(struct job *j)
     job_confirm(j);
     position_recorder_close(j);
     j->store->ops->abort(j->store);
+    stripes_free(j->stripes);
     job_sinks_close(j);
     suspect_close(&j->suspect);
     fencing_reset(&j->claim);

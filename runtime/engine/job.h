@@ -118,6 +118,7 @@ struct job_status {
     int64_t records_in, records_out, commits, parked, late, skipped, passed_over;
     int64_t late_checked;    // the part of `late` that makes a health problem
     int64_t records_scouted; // how often the pool has decoded a record for the job
+    int64_t records_striped; // the records that have run in stripes (stripes/stripes.h)
     bool absent;             // it waits for a topic or a file that is not there; `why` names it
     bool no_space;           // the job waits because the disk is full
     bool awaits_resume;      // the job has stopped at an input, until `leat inputs resume`

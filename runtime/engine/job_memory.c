@@ -13,6 +13,7 @@
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { BACKLOG_RECORDS = 2000, LAGGING_MS = 2000, IDLE_MS = 30000 };
@@ -57,7 +58,7 @@ static struct memory_use measure(struct job *j)
 
         fixed += p->data.n + p->batch_arena.used + p->arena.used;
     }
-    fixed += decode_ahead_bytes(j->in.scout);
+    fixed += decode_ahead_bytes(j->in.scout) + stripes_bytes(j->stripes);
     return (struct memory_use){m->pages + (int64_t)run_held(&j->run), (int64_t)fixed};
 }
 
@@ -225,6 +226,7 @@ static bool shrink(struct job *j, bool is_idle)
     if (is_idle || j->run.out.bytes.cap / 2 > j->run.memory.outputs)
         outputs_release(&j->run.out);
     decode_ahead_trim(j->in.scout);
+    stripes_trim(j->stripes);
     if (m->has_asked || !j->run.memory.is_shared || !holds_too_much(j))
         return false;
     return m->has_asked = j->run.memory.spills = true;

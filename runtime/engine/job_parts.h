@@ -92,6 +92,8 @@ struct job {
     struct job_deadlines *deadlines; // see deadlines/job_deadlines.h
     struct progress_tracker *tracker; // see progress/progress_tracker.h; may be NULL
     struct job_entities *entities; // NULL if the plan has none (entities/job_entities.h)
+    struct stripes *stripes;       // NULL unless an operator may run in them (stripes/stripes.h)
+    bool is_striped;               // they are open
     struct arena arena;  // memory for retries, ticks and what the clock closes
     struct buf born_key; // room for the key of a record born inside the job
     struct job_tick *ticks;
@@ -128,6 +130,7 @@ struct job {
     struct step_timing timing;
     bool time_first;  // run_time_moves_first
     int64_t records_in, records_out, commits;
+    int64_t records_striped;
     int64_t passed_over;            // the stored number PASSED_OVER
     struct recent_samples commit_us; // how long the last commits took
     struct job_counters tally;

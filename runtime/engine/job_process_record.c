@@ -21,6 +21,7 @@
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/run/unseen_fields.h"
+#include "runtime/engine/stripes/stripes.h"
 
 static void clear_suspect(struct job *j, enum flight_phase phase, struct flight_id id)
 {
@@ -134,9 +135,12 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
 
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
-        prefetch_later_record(&p->scouted);
         j->run.ahead = may_keep ? usable_result(j, p) : ahead;
         j->run.expected = run_time_expect(j->time, node, p->slot, p->event.time);
+        if (j->is_striped)
+            stripes_begin_record(j->stripes);
+        else
+            prefetch_later_record(&p->scouted);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.expected = WATERMARK_NONE;
         j->run.ahead = NULL;
@@ -146,7 +150,7 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     }
     if (rc == 0 || (rc == LEAT_ECONSTRAINT && job_entities_refuse(j, node, &why)))
         return j->entities != NULL ? job_entities_succeeded(j, e) : 0;
-    if (class_of(rc) != 0)
+    if (class_of(rc) != 0 && !j->is_striped)
         return park_source(j, p, class_of(rc), p->class != 0 ? p->message : why.text, e);
     *e = why;
     return rc;
@@ -198,7 +202,7 @@ __attribute__((always_inline)) static inline int move_watermark(struct job *j, s
     if (!p->timed || class_is_timeless(p->class) || has_only_send_time(j, s, p))
         return 0;
     moved = watermark_record(&s->wm, p->slot, p->time, j->now);
-    return run_time_record(j->time, s->node, moved, e);
+    return j->is_striped ? 0 : run_time_record(j->time, s->node, moved, e);
 }
 
 int job_record(struct job *j, struct input_part *p, struct err *e)

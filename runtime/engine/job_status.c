@@ -111,6 +111,7 @@ void job_publish_status(struct job *j)
                            .records_in = j->records_in,
                            .records_out = j->records_out,
                            .records_scouted = j->in.n_scouted,
+                           .records_striped = j->records_striped,
                            .commits = j->commits,
                            .parked = j->parking.count,
                            .parked_final = j->parking.in_state[PARKED_FINAL],

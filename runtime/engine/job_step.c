@@ -33,6 +33,7 @@
 #include "runtime/engine/deploy/corrections.h"
 #include "runtime/engine/job_memory.h"
 #include "runtime/engine/output/routed_topics.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/plural.h"
@@ -326,7 +327,9 @@ static int records(struct job *j, struct err *e)
         if (alone && j->step_records > 0 && ends(j, true))
             return 0; // the next step is its
         job_set_careful(j);
-        rc = job_record(j, p, e);
+        rc = j->stripes != NULL ? stripes_before_record(j->stripes, p, e) : 0;
+        if (rc == 0)
+            rc = job_record(j, p, e);
         if (rc > 0 && run_time_is_held(j->time) && !j->mode.dictates_steps)
             idleness_add_unread(job_entities_timed_part(j, p), &j->silence);
         if (rc != 0)
@@ -375,6 +378,8 @@ static int work(struct job *j, struct err *e)
         rc = ticks(j, e);
     if (rc == 0)
         rc = records(j, e);
+    if (j->is_striped)
+        rc = stripes_close(j->stripes, rc, e);
     if (rc == 0)
         rc = job_deadlines_end_records(j, e);
     return rc == 0 && j->mode.after_records != NULL ? j->mode.after_records(j, e) : rc;
@@ -542,6 +547,10 @@ static int transaction(struct job *j, struct err *e)
     whole_begin_step(j);
     while (j->stage == STAGE_RECORDS) {
         rc = run_part(j, e);
+        if (stripes_have_failed(j->stripes)) {
+            stripes_back_off(j->stripes, wasted_records(j));
+            return repeat(j, STEP_REPEAT_SERIAL, e);
+        }
         if (rc == LEAT_ECANCELED && j->whole.canceled)
             return repeat(j, STEP_REPEAT_SHORTER, e);
         if (rc != 0)

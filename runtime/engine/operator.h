@@ -49,12 +49,32 @@ struct operator_argument {
     bool is_token; // it is evaluated with operator_eval_token
 };
 
+// What a keyed operator provides so that its keys can be split over threads (stripes/stripes.h).
+// It also needs `hash_key`, `prefetch` and `held`, and must not hold back its output watermark.
+struct stripe_hooks {
+    // Returns why the node cannot run in stripes, or NULL.
+    const char *(*obstacle)(const struct plan_node *n);
+    // Between records: sets up n instances, of which only struct operator is filled. Instance i
+    // gets the keys whose stripe_of is i. It serves `process`, `watermark`, `due`, `prefetch` and
+    // `held` without the store. Returns false, and sets up nothing, if that is not possible now.
+    bool (*lend)(struct operator *o, struct operator *const *instances, int n);
+    // Ends an instance. Returns false if the step must be repeated on one thread.
+    bool (*reclaim)(struct operator *instance, bool is_aborted);
+};
+
+// Returns which of n stripes has the key with this `hash_key`. Hash maps use the low bits.
+static inline int stripe_of(uint64_t hash, int n)
+{
+    return (int)((hash >> 32) * (uint64_t)n >> 32);
+}
+
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
     // Instances may run on other threads (run/stateless_start.h). `process` then uses of its run
     // only the plan, the arena, expressions and functions, and ends with at most one operator_emit
     // or run_output.
     bool is_parallel;
+    const struct stripe_hooks *stripes; // optional
 
     // Once, before any record; tables and states are there. Failure is a load error ("table o has
     // no column idd").
@@ -70,6 +90,7 @@ struct operator_type {
     // Hashes an event's key on a worker, which lends `scratch`. The job passes the hash to
     // `prefetch` a few records before that event's turn, so that the key's state can be in the
     // CPU's cache by then. This is a hint: the event may never come. Optional, but both or neither.
+    // With `stripes`, it leaves in `scratch` the bytes that order the timers of equal time.
     uint64_t (*hash_key)(const struct value *key, struct buf *scratch);
     void (*prefetch)(struct operator *o, uint64_t hash);
     // A record of a changelog source has gone all its ways: what has reached this operator in the

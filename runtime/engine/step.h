@@ -70,6 +70,7 @@ enum step_outcome {
     STEP_REPEAT_OVERRUN, // a record has overrun, and will be parked (dlq/overrun.h)
     STEP_REPEAT_TOPICS,  // computed topics must be opened first (output/routed_topics.h)
     STEP_REPEAT_SHORTER, // the step must not end inside a transaction of its source
+    STEP_REPEAT_SERIAL,  // something has failed in stripes: use one thread (stripes/stripes.h)
     STEP_REPEAT_COUNTED, // the count of a suspect's crashes must be replicated first
     STEP_REPEAT_INPUTS,  // the ends of the inputs must be sampled again
     STEP_WAIT,           // the error is transient: try again after a pause

@@ -2,8 +2,8 @@
 //
 // A user function as the engine sees it. The plan holds `struct fn`; scripts/host implements it
 // over Lua. One signature for all of them: (value, ctx) in, a value out; nil drops the record.
-// Functions run on the job's worker thread only. A call that fails leaves no trace: what it wrote
-// is rolled back by the caller.
+// A function runs on the job's thread, and other threads need a copy. A call that fails leaves no
+// trace: what it wrote is rolled back by the caller.
 #ifndef LEAT_PLAN_FN_H
 #define LEAT_PLAN_FN_H
 
@@ -82,6 +82,12 @@ struct fn_ops {
     // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the
     // result depends on the record's value alone. The copy's results must not outlive it.
     struct fn *(*copy_pure)(struct fn *f);
+    // Returns a copy that has the same results, or fails for lack of memory, or NULL. It shares
+    // the interpreter of the copy `beside`, which must outlive it. If that is NULL it gets its own,
+    // and subtracts the most memory that this may use from *budget, if that suffices. Optional.
+    struct fn *(*copy)(struct fn *f, struct fn *beside, int64_t *budget);
+    // Returns the memory of a copy's own interpreter, on any thread.
+    size_t (*held)(const struct fn *copy);
     void (*free)(struct fn *f);
 };
 

@@ -38,8 +38,9 @@ struct lua_fn {
     const struct restored_null *nulls;
     const struct name_set *untyped_fields; // NULL if it makes no difference
     const char *job; // NULL until the function is bound to a plan
-    atomic_bool has_warned; // in warn_of_rounding, which pure copies call on other threads
-    struct lua_fn *original; // the function that a pure copy was made from
+    atomic_bool has_warned; // in warn_of_rounding, which copies call on other threads
+    struct lua_fn *original; // the function that a copy was made from
+    bool owns_script;        // it is the first copy in its Lua state
 };
 
 struct invocation {
@@ -98,6 +99,7 @@ static int prepare(struct lua_fn *f, struct err *e)
 // Logs the function's first origins.rounded. The value may be personal data, so it is not shown.
 static void warn_of_rounding(struct lua_fn *f, const char *field)
 {
+    f = f->original != NULL ? f->original : f;
     if (field == NULL || f->job == NULL || atomic_exchange(&f->has_warned, true))
         return;
     (void)diagnostic_report(
@@ -113,7 +115,7 @@ static bool call_directly(struct lua_fn *f, struct fn_call *c, struct table_writ
 {
     if (!direct_call(f->direct, c, buf_bytes(&f->assignments), writes))
         return false;
-    warn_of_rounding(f->original != NULL ? f->original : f, f->direct->rounded);
+    warn_of_rounding(f, f->direct->rounded);
     return true;
 }
 
@@ -276,6 +278,8 @@ static void lua_fn_free(struct fn *base)
     buf_deinit(&f->fingerprint);
     direct_code_free(f->direct);
     arena_deinit(&f->facts_memory);
+    if (f->owns_script)
+        script_free(f->script);
     heap_free(f);
 }
 
@@ -312,6 +316,43 @@ static struct fn *lua_fn_copy_pure(struct fn *base)
     return &copy->base;
 }
 
+// --- copies in another Lua state ---
+//
+// Their results are the original's, since a call can leave nothing behind in its state: what the
+// function reaches is frozen, `pairs` is ordered, no address can be seen, and math.random is seeded
+// for each call. Running out of memory, which a copy does earlier, cannot be caught.
+
+static size_t copy_held(const struct fn *base)
+{
+    const struct lua_fn *f = container_of(base, struct lua_fn, base);
+
+    return f->owns_script ? __atomic_load_n(&f->script->host.memory_used, __ATOMIC_RELAXED) : 0;
+}
+
+static struct fn *lua_fn_copy(struct fn *base, struct fn *beside, int64_t *budget)
+{
+    static const struct fn_ops ops = {.call = lua_fn_call, .held = copy_held, .free = lua_fn_free};
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+    struct script *s = beside != NULL ? container_of(beside, struct lua_fn, base)->script
+                                      : script_copy(f->script, budget);
+
+    if (s == NULL)
+        return NULL;
+    struct lua_fn *copy = heap_zalloc(sizeof *copy);
+
+    copy->base = (struct fn){.ops = &ops, .file = base->file, .line = base->line};
+    copy->script = s;
+    copy->owns_script = beside == NULL;
+    copy->index = f->index;
+    copy->nulls = f->nulls;
+    copy->untyped_fields = f->untyped_fields;
+    copy->original = f;
+    if (prepare(copy, &(struct err){0}) == 0)
+        return &copy->base;
+    lua_fn_free(&copy->base);
+    return NULL;
+}
+
 static const struct fn_ops lua_fn_ops = {
     .call = lua_fn_call,
     .fingerprint = lua_fn_fingerprint,
@@ -319,6 +360,7 @@ static const struct fn_ops lua_fn_ops = {
     .facts = lua_fn_facts,
     .plan_fields = lua_fn_plan_fields,
     .copy_pure = lua_fn_copy_pure,
+    .copy = lua_fn_copy,
     .free = lua_fn_free,
 };
 

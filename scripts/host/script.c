@@ -15,6 +15,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/time_limit.h"
 #include "runtime/plan/editions/editions.h"
 #include "scripts/code_items.h"
@@ -155,6 +156,29 @@ int script_new(struct script **out, const struct script_options *o, struct err *
     s->host.params_used = arena_zalloc(&s->arena, count_params(s->host.params) + 1);
     *out = s;
     return 0;
+}
+
+struct script *script_copy(const struct script *of, int64_t *budget)
+{
+    enum { CALL_BYTES = 4 << 20 }; // a call that needs more is left to the original
+    int64_t limit = min_i64((int64_t)of->host.memory_used + CALL_BYTES, LUA_MEMORY_MAX);
+
+    if (limit > *budget)
+        return NULL;
+    *budget -= limit;
+
+    struct script *s = heap_alloc(sizeof *s);
+    *s = *of;
+    arena_init(&s->arena);
+    s->is_packed = true;
+    s->host = (struct host){
+        .memory_max = (size_t)limit,
+        .file = of->host.file,
+        .params = of->host.params,
+        .params_used = arena_zalloc(&s->arena, count_params(of->host.params) + 1),
+        .has_typed_bytes = of->host.has_typed_bytes,
+        .plan = of->host.plan};
+    return s;
 }
 
 void script_free(void *script)

@@ -55,6 +55,9 @@ struct script_test {
 
 // Copies what it needs out of the options and reads the file.
 int script_new(struct script **out, const struct script_options *o, struct err *e) LEAT_CHECKED;
+// Returns a script that borrows the sources of a loaded one, and has not run yet. Subtracts its
+// memory limit from *budget, or returns NULL if that is less.
+struct script *script_copy(const struct script *of, int64_t *budget);
 void script_free(void *script);
 // Runs the file in a fresh state; the description is left at KEY_PLAN.
 int script_run_file(struct script *s, struct err *e) LEAT_CHECKED;

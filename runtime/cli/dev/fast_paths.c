@@ -6,7 +6,9 @@
 #include "runtime/base/early_return.h"
 #include "runtime/engine/input/decode_ahead.h"
 #include "runtime/engine/pipeline/pipeline.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/operator_definition.h"
 #include "runtime/record/json_put.h"
 #include "scripts/host/direct_call.h"
 
@@ -84,6 +86,17 @@ static int add_expression(void *arg, struct plan_expr *x)
     return 0;
 }
 
+static void add_stripes(struct report *r, const struct plan_node *n)
+{
+    const char *why = stripes_obstacle(r->plan, n);
+    const char *name = arena_printf(&r->arena, "%s at line %d", plan_node_word(n), n->line);
+
+    if (why != NULL)
+        add(r, "parallel-keys", n->id, arena_printf(&r->arena, "%s runs on one thread", name), why);
+    else if (!r->json)
+        buf_printf(r->out, "%s can run in parallel, split by key\n", name);
+}
+
 void fast_paths_explain(const struct plan *p, bool json, struct buf *out)
 {
     struct report r = {.plan = p, .json = json, .out = out};
@@ -114,6 +127,8 @@ void fast_paths_explain(const struct plan *p, bool json, struct buf *out)
         else if (n - p->nodes != plan_commands_node(p))
             plan_node_fns(n, add_function, &r);
         (void)plan_node_exprs(n, add_expression, &r);
+        if (word_operator(p, n)->stripes != NULL)
+            add_stripes(&r, n);
     }
     if (json)
         json_put_close(out, ']');

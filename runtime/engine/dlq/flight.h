@@ -25,7 +25,8 @@ struct flight_id {
     int32_t partition;
 };
 
-enum { FLIGHT_WORKERS_MAX = 32 };
+// The last of the workers stands for all stripes (stripes/stripes.h), and ends with their batches.
+enum { FLIGHT_STRIPES = 32, FLIGHT_WORKERS_MAX };
 
 // What a worker of the pool does for the job (decode_ahead.h).
 struct flight_worker {

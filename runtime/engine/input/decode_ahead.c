@@ -10,7 +10,7 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/expr/expr.h"
 
-_Static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_WORKERS_MAX, "each worker has a crash marker");
+_Static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_STRIPES, "each worker has a crash marker");
 
 enum {
 #if LEAT_TESTING

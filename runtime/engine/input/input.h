@@ -285,6 +285,8 @@ bool input_take_event(struct inputs *in, struct input_part *p, const struct inpu
 int input_complete_event(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
 // Returns how the job may use the pool with its present share of memory.
 enum job_scouting inputs_scouting(const struct inputs *in);
+// Tests whether workers may see the next records: not while one is suspected of a crash.
+bool inputs_may_use_pool(struct inputs *in);
 
 // --- input_shard.c ---
 

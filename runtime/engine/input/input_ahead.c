@@ -36,10 +36,15 @@ enum job_scouting inputs_scouting(const struct inputs *in)
     return in->decodes_ahead ? decode_ahead_mode(in->scout) : SCOUT_NEVER;
 }
 
+bool inputs_may_use_pool(struct inputs *in)
+{
+    return inputs_scouting(in) != SCOUT_NEVER && in->suspect->phase == FLIGHT_IDLE &&
+           (fail_switch("scout_forgets") || is_past_crash(in));
+}
+
 static bool may_decode_ahead(struct inputs *in, const struct input_part *p)
 {
-    return inputs_scouting(in) != SCOUT_NEVER && p->log->ops->fetch_ahead != NULL &&
-           in->suspect->phase == FLIGHT_IDLE && (fail_switch("scout_forgets") || is_past_crash(in));
+    return p->log->ops->fetch_ahead != NULL && inputs_may_use_pool(in);
 }
 
 // Prefetches replace the partitions' own fetches, and may use as much memory again.

@@ -25,6 +25,7 @@
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/engine/run/unseen_fields.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_views.h"
 
@@ -464,6 +465,8 @@ static int enter_born(struct operator *o, enum plan_port port, struct event *ev,
     struct run *r = o->run;
     int rc;
 
+    if (r->runner != NULL)
+        return stripe_runner_born(r->runner, port, ev, e);
     if (r->born.enter != NULL) {
         rc = r->born.enter(r->born.arg, o, port, ev, e);
         if (rc != 0)
@@ -487,6 +490,8 @@ int operator_emit(struct operator *o, enum plan_port port, struct event *ev, str
 
     if (r->closing)
         return enter_born(o, port, ev, e);
+    if (r->runner != NULL)
+        return stripe_runner_emit(r->runner, port, ev);
     if (r->worker != NULL) {
         start_worker_emit(r->worker, port, ev);
         return 0;

@@ -17,6 +17,7 @@ struct delivery_buffer;
 struct pending_log;
 struct run_time;
 struct source_stage;
+struct stripe_runner;
 struct tracer;
 struct unseen_fields;
 
@@ -139,6 +140,7 @@ struct run {
     const struct start_result *ahead; // a usable result of a worker for that record, or NULL
     struct start_arguments known;     // what it has evaluated for the running operator
     struct start_worker *worker;      // set in a worker's run, which has only a plan and an arena
+    struct stripe_runner *runner;     // set in the run of a stripe (stripes/stripes.h)
     int64_t now;              // the step's clock
     bool careful;             // flush after each record
     bool sp;                  // a savepoint is open
@@ -293,6 +295,8 @@ void run_tell_late(const struct run *r, char *out, size_t n);
 size_t run_held(const struct run *r);
 // Whether operators hold as much as one step may.
 bool run_is_full(const struct run *r);
+// Returns how many more bytes of state or of outputs the step has room for.
+int64_t run_room(const struct run *r);
 // After a commit, has the operators give back the memory that exceeds memory.cache.
 void run_shrink(struct run *r);
 // Frees memory as a commit does, when all is written and the step continues. An abort remains

@@ -275,6 +275,13 @@ inline int run_time_record(struct run_time *rt, int source, bool moved, struct e
     return rc == 0 ? end_move(rt, e) : rc;
 }
 
+int run_time_replay(struct run_time *rt, int source, int64_t w, struct err *e)
+{
+    ASSERT(!rt->expires && !rt->run->careful);
+    rt->bounds[source] = (struct source_bound){.lets = w};
+    return w > rt->run->ops[source]->watermark ? run_pass(rt, source, w, e) : 0;
+}
+
 // A record that is out of order in its partition can have missed timers, even while another
 // partition delays the watermark. If no operator reacts to watermarks, they have none of their own.
 inline int64_t run_time_expect(const struct run_time *rt, int source, int slot, int64_t time)
@@ -339,7 +346,8 @@ void run_time_committed(struct run_time *rt)
 
 void operator_overdue(struct operator *o)
 {
-    o->run->time->overdue = true;
+    if (o->run->runner == NULL) // a stripe looks at `due` before each record
+        o->run->time->overdue = true;
 }
 
 bool operator_pause(struct operator *o)
@@ -347,6 +355,8 @@ bool operator_pause(struct operator *o)
     struct run *r = o->run;
     struct run_time *rt = r->time;
 
+    if (r->runner != NULL) // it fails instead
+        return false;
     if (r->tracer != NULL && r->tracer->releasing) // never pause while unblocking a failed key
         return false;
     if (!rt->paused && ++rt->pause_calls % CHECK_EVERY == 0 &&

@@ -39,6 +39,8 @@ bool run_time_raise_meeting(struct run_time *rt, int node, int64_t w, bool raise
 int run_time_begin(struct run_time *rt, struct err *e) LEAT_CHECKED;
 // Notes that a source has read a record, and propagates its watermark if `moved` is true.
 int run_time_record(struct run_time *rt, int source, bool moved, struct err *e) LEAT_CHECKED;
+// Does the same for a record that was read earlier, and left the source's watermark at `w`.
+int run_time_replay(struct run_time *rt, int source, int64_t w, struct err *e) LEAT_CHECKED;
 // Returns run.expected for a record of that time from the partition in `slot`.
 int64_t run_time_expect(const struct run_time *rt, int source, int slot, int64_t time);
 // Advances the watermark of an `every` node to the step's clock, or as far as row expiry allows.

@@ -9,6 +9,7 @@
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
@@ -26,18 +27,30 @@ size_t run_held(const struct run *r)
     return n;
 }
 
-bool run_is_full(const struct run *r)
+static int64_t memory_left(const struct run *r)
 {
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
+    size_t outputs = r->out.bytes.n + r->out.n * sizeof *r->out.rows;
 
-    if (r->memory.outputs > 0 &&
-        r->out.bytes.n + r->out.n * sizeof *r->out.rows >= r->memory.outputs)
-        return true;
     buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
-    return run_held(r) + buffered >= r->memory.step + r->memory.lent;
+
+    int64_t left = (int64_t)(r->memory.step + r->memory.lent) - (int64_t)(run_held(r) + buffered);
+    if (r->memory.outputs > 0)
+        left = min_i64(left, (int64_t)r->memory.outputs - (int64_t)outputs);
+    return left;
+}
+
+bool run_is_full(const struct run *r)
+{
+    return memory_left(r) <= 0;
+}
+
+int64_t run_room(const struct run *r)
+{
+    return min_i64(memory_left(r), r->plan->commit.bytes - (int64_t)r->out.bytes.n);
 }
 
 size_t operator_memory_allowance(const struct operator *o)

@@ -5,6 +5,7 @@
 #include "runtime/engine/run/run.h"
 
 #include "runtime/engine/run/run_trace.h"
+#include "runtime/engine/stripes/stripes.h"
 #include "runtime/expr/expr.h"
 
 static int eval_on_worker(struct start_worker *w, const struct fn *f, const struct expr_env *env,
@@ -68,5 +69,7 @@ int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_
         .entity = out->entity,
         .upgrade_from = out->upgrade_from,
         .seed = bytes_hash(ev->topic, (uint64_t)ev->partition << 48 ^ (uint64_t)ev->offset)};
+    if (o->run->runner != NULL)
+        return stripe_runner_call(o->run->runner, f, out, e);
     return o->run->probe & PROBE_NO_LUA ? LEAT_EBUDGET : fn_call(f, out, e);
 }

@@ -109,6 +109,7 @@ static void put_status(struct prometheus *s, const struct job_status *is)
 {
     prometheus_put(s, "leat_job_read_records_total", is->records_in);
     prometheus_put(s, "leat_job_second_core_records_total", is->records_scouted);
+    prometheus_put(s, "leat_job_parallel_records_total", is->records_striped);
     prometheus_put(s, "leat_job_published_records_total", is->records_out);
     prometheus_put(s, "leat_job_held_records", is->hold.offsets);
     prometheus_ms(s, "leat_job_held_seconds", is->hold.oldest.age_ms);

@@ -20,6 +20,7 @@ import receiver_runs
 import run_check_random_jobs
 import search_runs
 import shrink_failing_job
+import stripe_runs
 import table_runs
 import worker_runs
 from list_job_language_features import Language
@@ -119,10 +120,12 @@ def arguments():
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
     p.add_argument("--only",
-                   choices=["edits", "parked", "receivers", "search", "tables", "workers"],
+                   choices=["edits", "parked", "receivers", "search", "stripes", "tables",
+                            "workers"],
                    help="edit the jobs while they run (law 6), only do so over parked records, "
                         "compare receivers (law 4), compare search indexes with fresh ones, "
-                        "compare buffered writes with plain ones, or compare pools of workers")
+                        "compare buffered writes with plain ones, or compare pools of workers, "
+                        "or only do so for `process` in stripes")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -194,6 +197,10 @@ def main():
         return search_runs.main(args, seeds)
     if args.only == "parked":
         return int(not parked_runs.main(args, seeds))
+    if args.only == "stripes":
+        if args.print:
+            return print(*map(stripe_runs.draw, seeds), sep="\n") or 0
+        return int(not stripe_runs.main(args, seeds))
     if args.only == "tables":
         return _main_of_tables(args, seeds)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
@@ -217,6 +224,8 @@ def main():
     if args.only == "edits":
         has_passed = cured_runs.main(args, seeds) and has_passed
         has_passed = parked_runs.main(args, seeds) and has_passed
+    if args.only == "workers":
+        has_passed = stripe_runs.main(args, seeds) and has_passed
     return 0 if has_passed else 1
 
 

@@ -29,7 +29,7 @@ from random_record_value_forms import parse_json, parse_msgpack, to_lua, unmarke
 # The most that a failed `t:rows` assertion prints: the size of a cell, the columns, and the rows.
 PIECE, COLUMNS, ROWS = 360, "abcdef", 8
 CPU_SECONDS = 10
-PATH_TAKEN = re.compile(r"^write-back: (.*)\n", re.M)
+PATH_TAKEN = re.compile(r"^(?:write-back|stripes): (.*)\n", re.M)
 ONLY_THE_ORDER_DIFFERS = "(all are there, in another order)"  # in the message of an assertion
 PAGE = PIECE * len(COLUMNS) * ROWS
 
@@ -290,7 +290,7 @@ class Engine:
         self.leat, self.directory = leat, Path(directory)
         self.switches = os.environ.get("LEAT_FAIL", "")
         self.env, self.flags = {}, []
-        self.paths = Counter()  # what the switch report_buffer has printed, shared with copies
+        self.paths = Counter()  # what report_buffer and report_stripes print, shared with copies
         (self._file(0) / "job.lua").write_text(PROBE.replace("t:send", "t:raw_records"))
         self.has_raw_records = self._call("test", 1)[0] == 0
 
