@@ -161,7 +161,8 @@ int script_new(struct script **out, const struct script_options *o, struct err *
 struct script *script_copy(const struct script *of, int64_t *budget)
 {
     enum { CALL_BYTES = 4 << 20 }; // a call that needs more is left to the original
-    int64_t limit = min_i64((int64_t)of->host.memory_used + CALL_BYTES, LUA_MEMORY_MAX);
+    int64_t loaded = (int64_t)of->host.memory_used; // half as much again is room for garbage
+    int64_t limit = min_i64(loaded + loaded / 2 + CALL_BYTES, LUA_MEMORY_MAX);
 
     if (limit > *budget)
         return NULL;

@@ -295,7 +295,8 @@ void run_tell_late(const struct run *r, char *out, size_t n);
 size_t run_held(const struct run *r);
 // Whether operators hold as much as one step may.
 bool run_is_full(const struct run *r);
-// Returns how many more bytes of state or of outputs the step has room for.
+// Return how many more bytes the step has room for: of state, and of either state or outputs.
+int64_t run_state_room(const struct run *r);
 int64_t run_room(const struct run *r);
 // After a commit, has the operators give back the memory that exceeds memory.cache.
 void run_shrink(struct run *r);

@@ -27,30 +27,34 @@ size_t run_held(const struct run *r)
     return n;
 }
 
-static int64_t memory_left(const struct run *r)
+int64_t run_state_room(const struct run *r)
 {
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
-    size_t outputs = r->out.bytes.n + r->out.n * sizeof *r->out.rows;
 
     buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
+    return (int64_t)(r->memory.step + r->memory.lent) - (int64_t)(run_held(r) + buffered);
+}
 
-    int64_t left = (int64_t)(r->memory.step + r->memory.lent) - (int64_t)(run_held(r) + buffered);
-    if (r->memory.outputs > 0)
-        left = min_i64(left, (int64_t)r->memory.outputs - (int64_t)outputs);
-    return left;
+static int64_t output_room(const struct run *r)
+{
+    size_t bytes = r->out.bytes.n + r->out.n * sizeof *r->out.rows;
+
+    return r->memory.outputs > 0 ? (int64_t)r->memory.outputs - (int64_t)bytes : INT64_MAX;
 }
 
 bool run_is_full(const struct run *r)
 {
-    return memory_left(r) <= 0;
+    return output_room(r) <= 0 || run_state_room(r) <= 0;
 }
 
 int64_t run_room(const struct run *r)
 {
-    return min_i64(memory_left(r), r->plan->commit.bytes - (int64_t)r->out.bytes.n);
+    int64_t to_commit = r->plan->commit.bytes - (int64_t)r->out.bytes.n;
+
+    return min_i64(run_state_room(r), min_i64(output_room(r), to_commit));
 }
 
 size_t operator_memory_allowance(const struct operator *o)

@@ -103,7 +103,7 @@ int stripe_runner_emit(struct stripe_runner *w, enum plan_port port, const struc
     stripe_copy_event(&x->event, ev, a);
     *w->last_output = x;
     w->last_output = &x->next;
-    return (int64_t)a->used > w->of->reserve ? LEAT_EBUDGET : 0;
+    return (int64_t)a->used > w->room ? LEAT_EBUDGET : 0;
 }
 
 // Ends a record or a timer. Nothing is ever undone, since an error aborts the step.
@@ -116,7 +116,7 @@ static int end_entry(struct stripe_runner *w, int rc)
     arena_reset(&w->arena);
     if (rc != 0 && !fail_switch("stripes_drop_failures")) // negative control
         return rc;
-    if (grown > s->reserve / s->n_stripes)
+    if (grown > w->room)
         return LEAT_EBUDGET;
     return atomic_load_explicit(&s->stops, memory_order_relaxed) ? LEAT_ECANCELED : 0;
 }
@@ -215,6 +215,7 @@ static int run_stripe_part(struct stripe_runner *w, int stripe, struct stripe_ba
     w->batch = b;
     w->part = &b->parts[stripe];
     w->held = s->type->held(w->op);
+    w->room = (s->bytes_max - (int64_t)stripes_in_use(s)) / s->n_stripes;
     w->place = 0;
     w->last_result = &w->part->results;
 

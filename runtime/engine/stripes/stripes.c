@@ -97,9 +97,7 @@ static size_t proxy_held(struct operator *o)
 
 static void measure_held(struct stripes *s)
 {
-    s->held_bytes = lua_states_bytes(s) + atomic_load(&s->batch_bytes);
-    for (int i = 0; i < s->n_stripes; i++)
-        s->held_bytes += atomic_load(&s->held[i]);
+    s->held_bytes = lua_states_bytes(s) + stripes_in_use(s);
 }
 
 // --- the ring ---
@@ -185,7 +183,7 @@ static int seal_batch(struct stripes *s, int keep, struct err *e)
     atomic_fetch_add(&s->batch_bytes, (size_t)b->input_bytes);
     marker->end = s->last;
     marker->end.offset++;
-    __atomic_store_n(&marker->is_busy, !fail_switch("stripes_forget_crash"), __ATOMIC_SEQ_CST);
+    __atomic_store_n(&marker->is_busy, 1, __ATOMIC_SEQ_CST);
 
     pthread_mutex_lock(&s->lock);
     stripe_schedule_seal(&s->schedule);
@@ -294,6 +292,7 @@ static bool open_stripes(struct stripes *s)
     set_operator_type(s, &s->proxy);
     measure_held(s);
     s->reserve = min_i64(facts.room / 4, RESERVE_BYTES_MAX);
+    s->bytes_max = (int64_t)stripes_in_use(s) + run_state_room(r);
     begin_batch(s);
     return true;
 }

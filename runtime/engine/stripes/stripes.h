@@ -39,7 +39,8 @@
 //   6. The crash marker (flight.h) names the last record in the ring. After a crash, the job uses
 //      one thread until it is past that record, so the next crash has a name (suspect.c).
 //   7. Batches and Lua states count as the operator's memory. Stripes close while a quarter of the
-//      step's room is left, and batches are sized so that a full ring takes half of that.
+//      step's room is left, and batches are sized so that a full ring takes half of that. A
+//      stripe fails if one part needs more than its share of the room, as for a burst of timers.
 #ifndef LEAT_ENGINE_STRIPES_STRIPES_H
 #define LEAT_ENGINE_STRIPES_STRIPES_H
 

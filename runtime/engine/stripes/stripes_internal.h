@@ -80,6 +80,7 @@ struct stripe_runner {
     const struct stripe_batch *batch;
     struct stripe_part *part;
     size_t held;                   // the stripe's state before the part
+    int64_t room;                  // the most that the part may add to that, with its results
     uint32_t place;                // the first place at which a timer may still fire
     struct stripe_input *input;    // the running input, until it has a result
     struct stripe_result **last_result;
@@ -99,6 +100,7 @@ struct stripes {
     int n_runners;
     struct stripe_batch *ring; // NULL until stripes open, and after a trim
     int64_t reserve;           // the room at which they close
+    int64_t bytes_max;         // the limit of stripes_in_use
 
     pthread_mutex_t lock; // guards `schedule`
     pthread_cond_t finished;
@@ -159,6 +161,16 @@ static inline void stripe_prefetch_after(const void *item, bool for_writing)
 
     for (const char *p = (const char *)item + FROM; p < (const char *)item + FROM + BYTES; p += LINE)
         for_writing ? __builtin_prefetch(p, 1) : __builtin_prefetch(p, 0);
+}
+
+// Returns the memory of the stripes' state and of the sealed batches, on any thread.
+static inline size_t stripes_in_use(const struct stripes *s)
+{
+    size_t bytes = atomic_load(&s->batch_bytes);
+
+    for (int i = 0; i < s->n_stripes; i++)
+        bytes += atomic_load(&s->held[i]);
+    return bytes;
 }
 
 static inline struct stripes *stripes_of_proxy(const struct operator *o)

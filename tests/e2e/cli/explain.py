@@ -55,6 +55,9 @@ class Trees(unittest.TestCase):
             'from "a" :where(function(v) return math.max(v.n, 1) > 2 end) :to "b"': [],
             'from "a" :where(function(v) return math.sin(v.n) > 0 end) :to "b"':
                 ["lua-without-tables"],
+            'from "a" :process { on = function(v) return v end } :to "b"': [],
+            'from "a" :dedupe { by = "id", within = "1h" }'
+            ' :process { on = function(v) return v end } :to "b"': ["parallel-keys"],
             'entity "e" { evolve = function() end } :command "c" { create = true,'
             ' decide = function() end }': ["lua-without-tables"],
         }

@@ -14,7 +14,8 @@ from typing import Any
 from property_test_leat_runner import Engine
 
 BATCH = 10
-PATHS = ("closed", "cut", "failed")  # how stripes can end
+PATHS = ("closed", "cut", "failed", "closed around a crash")  # how stripes can end
+CRASH_POINTS = 12  # each job has at least these
 START = 1_800_000_000_000
 # Without roomy_cache hardly any key fits, and with it a few large states do not.
 SWITCHES = ("roomy_cache", "roomy_cache", "roomy_cache,lazy_pipeline",
@@ -41,6 +42,7 @@ test("runs", function(t)
     t:send("in", v, { key = "k", time = v.at, partition = partition, headers = { h = v.op } })
   end
 @STEPS
+  -- results
   local hash = 0
   for _, x in ipairs(t:raw_records "out") do
     local text = tostring(x.key) .. tostring(x.value)
@@ -141,6 +143,13 @@ def draw(seed: int) -> str:
     return text
 
 
+def _crash(engine: Any, seed: int) -> str | None:
+    """Kills a job at one of its crash points. An odd one has stripes, and the reference none."""
+    job = {"job.lua": draw(seed).partition("  -- results")[0] + "end)"}
+    point = 1 + 2 * random.Random(seed).randrange(CRASH_POINTS // 2)
+    return engine.run_files([job], ["--chaos", "--variation", f"crash:{point}"])[0]
+
+
 def check(leat: str, seeds: Sequence[int]) -> tuple[Counter[str], dict[int, str]]:
     """Returns how often stripes have ended in each way, and the difference of each seed."""
     paths, differences = Counter[str](), {}
@@ -157,6 +166,10 @@ def check(leat: str, seeds: Sequence[int]) -> tuple[Counter[str], dict[int, str]
                                 for seed, one, many in zip(chosen, alone, pooled)
                                 if one != many or 'got "hash' not in str(many)}
         paths.update(base.paths)
+        base.paths.clear()
+        engine = base.with_switch("roomy_cache,report_stripes")
+        differences |= {seed: why for seed in seeds if (why := _crash(engine, seed))}
+        paths["closed around a crash"] = base.paths["closed"]
     return paths, differences
 
 

@@ -29,7 +29,7 @@ endfunction()
 # tsan_outside(script argument... [OPTION...]) runs a script under tests/. CI runs those that are
 # in `slice`, and `make campaigns` the others.
 set(slice smoke decode_ahead_thread rebuild_switchover pipelined_commit produce_paths live_queries
-    memory_budget backup command_routes kafka_login coordinators)
+    keyed_stripes memory_budget backup command_routes kafka_login coordinators)
 function(tsan_outside script)
     string(REGEX REPLACE "^e2e/(cluster|external)/.*" "\\1" directory ${script})
     string(REGEX REPLACE "/.*" "" directory ${directory})
@@ -59,6 +59,7 @@ tsan_unit(cluster peer_channel raft_thread)
 tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always LEAT_WORKERS=4)
 tsan_outside(e2e/broker/compaction.py -k a_table_is_rebuilt -k of_each_codec)
 tsan_outside(e2e/jobs/decode_ahead_thread.py Json Avro)
+tsan_outside(e2e/jobs/keyed_stripes.py Results Failures.test_a_record_that_fails_is_parked)
 tsan_outside(e2e/jobs/rebuild_switchover.py -k differing_outputs -k a_hold_lasts)
 tsan_outside(e2e/jobs/rebuild_table_differences.py -k an_unexplained_difference)
 tsan_outside(e2e/jobs/state_migration.py -k parked_records_count_once)
