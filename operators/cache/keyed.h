@@ -93,15 +93,15 @@ struct keyed {
     struct keyed_part *parts;
     int n_parts;
     struct keyed_part *own, *own_end; // all parts; in a stripe's instance, only its own
-    bool is_stripe;         // whether this is such an instance, which cannot reach the store
-    bool fast;              // whether the fast path "keyed" is on
-    bool loaded;            // whether the marker has been read, and `whole` is known
-    bool whole;             // whether every stored key is in the cache
-    bool marked;            // whether the marker row exists: timers may lack index rows (keyed.c)
-    bool indexing;          // whether timers get index rows although the marker still exists
-    bool pressed;           // whether the marker has prevented an eviction since the last commit
-    bool outgrown;          // whether the keys were too many to preload; an abort keeps this
-    bool filtered;          // whether every stored key is in the cache or in `evicted`
+    bool is_stripe; // whether this is such an instance, which cannot reach the store
+    bool fast;      // whether the fast path "keyed" is on
+    bool loaded;    // whether the marker has been read, and `whole` is known
+    bool whole;     // whether every stored key is in the cache
+    bool marked;    // whether the marker row exists: timers may lack index rows (keyed.c)
+    bool indexing;  // whether timers get index rows although the marker still exists
+    bool pressed;   // whether the marker has prevented an eviction since the last commit
+    bool outgrown;  // whether the keys were too many to preload; an abort keeps this
+    bool filtered;  // whether every stored key is in the cache or in `evicted`
     struct spill_filter evicted;
     struct dueindex deadlines; // open only if op->has_deadlines is set
     struct keyed_unindexed *unindexed;

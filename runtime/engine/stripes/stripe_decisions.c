@@ -4,16 +4,18 @@
 #include "runtime/engine/stripes/stripes.h"
 
 #include "runtime/base/minmax.h"
+#include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/plan_sinks.h"
-#include "runtime/engine/pipeline/pipeline.h"
 
 enum {
     ROOM_BYTES_MIN = LEAT_TESTING ? 16 << 10 : 4 << 20,
     STRETCH_RECORDS_MIN = 512, // fewer do not make up for waiting until the ring is empty
     PAUSE_RECORDS_MAX = 65536,
-    FAILURE_FACTOR_MAX = 32, // a job that keeps failing wastes one part in this many
+    FAILURE_FACTOR_MAX = 32,   // a job that keeps failing wastes one part in this many
+    BALANCE_NS_MAX = 30000000, // the most gain that is remembered, and the most loss that is borne
+    STARVED_PAUSE_NS = 2000000000, // the work on one thread after such a loss
     BATCH_RECORDS_FIRST = 8,
     BATCH_RECORDS_MAX = 2048,
     BATCH_NS_MAX = 10000000, // the ring delays the end of a step by a few times this
@@ -95,7 +97,8 @@ void stripe_backoff_closed(struct stripe_backoff *b, int64_t records, bool is_cu
     if (records >= STRETCH_RECORDS_MIN)
         b->pause = 0;
     else if (is_cut)
-        b->left = b->pause = min_i64(2 * b->pause + 1, PAUSE_RECORDS_MAX);
+        b->pause = min_i64(2 * b->pause + 1, PAUSE_RECORDS_MAX);
+    b->left = max_i64(b->left, is_cut ? b->pause : 0);
 }
 
 void stripe_backoff_failed(struct stripe_backoff *b, int64_t wasted)
@@ -103,6 +106,16 @@ void stripe_backoff_failed(struct stripe_backoff *b, int64_t wasted)
     b->factor = b->debt > 0 ? min_i64(2 * b->factor, FAILURE_FACTOR_MAX) : 1;
     b->left = (wasted + 1) * b->factor;
     b->debt = (wasted + 1) * FAILURE_FACTOR_MAX;
+}
+
+void stripe_backoff_rejoined(struct stripe_backoff *b, const struct stripe_cost *c,
+                             int64_t waited_ns)
+{
+    b->gain_ns = min_i64(b->gain_ns + c->pool_ns - waited_ns, BALANCE_NS_MAX);
+    if (b->gain_ns >= -BALANCE_NS_MAX || c->records == 0)
+        return;
+    b->gain_ns = 0;
+    b->left = 1 + c->records * STARVED_PAUSE_NS / (c->ns + 1);
 }
 
 int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes)

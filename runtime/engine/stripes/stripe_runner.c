@@ -3,7 +3,8 @@
 // Runs one stripe's part of a batch, on a worker or on the job's thread. See stripes.h.
 #include "runtime/engine/stripes/stripes_internal.h"
 
-#include "runtime/base/clock.h"
+#include <time.h>
+
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
@@ -21,8 +22,7 @@ static inline struct value value_moved(const struct value *v, struct bytes raw, 
                                        struct arena *a)
 {
     struct value moved = *v;
-    bool has_bytes =
-        v->type >= VALUE_TEXT && v->type != VALUE_ARRAY && v->type != VALUE_OBJECT;
+    bool has_bytes = v->type >= VALUE_TEXT && v->type != VALUE_ARRAY && v->type != VALUE_OBJECT;
     uintptr_t at = has_bytes ? (uintptr_t)v->s.p - (uintptr_t)raw.p : UINTPTR_MAX;
 
     if (at >= raw.n || v->s.n > raw.n - at)
@@ -204,10 +204,18 @@ static int run_inputs(struct stripe_runner *w, struct err *e)
     return rc != 0 ? rc : fire_before(w, (uint32_t)w->batch->n_places, e);
 }
 
+static int64_t runner_cpu_ns(void)
+{
+    struct timespec t;
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return t.tv_sec * INT64_C(1000000000) + t.tv_nsec;
+}
+
 static int run_stripe_part(struct stripe_runner *w, int stripe, struct stripe_batch *b)
 {
     struct stripes *s = w->of;
-    int64_t started = clock_mono_ns(clock_system());
+    int64_t started = runner_cpu_ns();
     struct err ignored = {0};
 
     w->op = s->instances[stripe];
@@ -223,7 +231,8 @@ static int run_stripe_part(struct stripe_runner *w, int stripe, struct stripe_ba
     atomic_store(&s->held[stripe], s->type->held(w->op));
     atomic_fetch_add(&s->batch_bytes, w->part->result_memory.used);
     w->part->growth = (int64_t)(s->type->held(w->op) - w->held);
-    w->part->ns = clock_mono_ns(clock_system()) - started;
+    w->part->ns = runner_cpu_ns() - started;
+    w->part->is_pooled = w != s->runners[0];
     return rc;
 }
 
@@ -269,8 +278,8 @@ struct stripe_runner *stripe_runner_new(struct stripes *s, int first, int64_t *b
     w->of = s;
     w->first = first;
     w->store.tables = &w->tables;
-    w->run = (struct run){
-        .plan = s->op->run->plan, .store = &w->store, .arena = &w->arena, .runner = w};
+    w->run =
+        (struct run){.plan = s->op->run->plan, .store = &w->store, .arena = &w->arena, .runner = w};
     for (int i = 0; i < s->n_fns && budget != NULL; i++) {
         struct fn *f = s->fns[i];
 

@@ -4,16 +4,18 @@
 //
 // While stripes are open, the job's own operator has the type `proxy`. That adds the events of the
 // plan's start to the open batch, and emits the results of the batch that is being rejoined.
-#include "runtime/engine/stripes/stripes_internal.h"
+#include "runtime/engine/stripes/stripes.h"
 
 #include <stdio.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/horizon.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/stripes/stripes_internal.h"
 #include "runtime/plan/operator_definition.h"
 
 enum {
@@ -80,7 +82,7 @@ static int proxy_process(struct operator *o, struct event *ev, int input, struct
     return 0;
 }
 
-static size_t lua_states_bytes(const struct stripes *s)
+static size_t copies_bytes(const struct stripes *s)
 {
     size_t bytes = 0;
 
@@ -97,7 +99,7 @@ static size_t proxy_held(struct operator *o)
 
 static void measure_held(struct stripes *s)
 {
-    s->held_bytes = lua_states_bytes(s) + stripes_in_use(s);
+    s->held_bytes = copies_bytes(s) + stripes_in_use(s);
 }
 
 // --- the ring ---
@@ -136,6 +138,7 @@ static int rejoin_batch(struct stripes *s, const struct stripe_batch *b, struct 
     for (int i = 0; i < s->n_stripes; i++) {
         cost.bytes += (int64_t)b->parts[i].result_memory.used;
         cost.ns += b->parts[i].ns;
+        cost.pool_ns += b->parts[i].is_pooled ? b->parts[i].ns : 0;
     }
     atomic_fetch_sub(&s->batch_bytes, (size_t)cost.bytes);
     r->meters.step[s->op->node - r->plan->nodes].ns += cost.ns;
@@ -144,6 +147,8 @@ static int rejoin_batch(struct stripes *s, const struct stripe_batch *b, struct 
     cost.bytes += max_i64(room - run_room(r), 0);
     if (b->is_full)
         s->cost = cost;
+    stripe_backoff_rejoined(&s->backoff, &cost, s->waited_ns);
+    s->waited_ns = 0;
     return rc;
 }
 
@@ -167,6 +172,14 @@ static void help_runners(struct stripes *s)
     for (int i = 1; i < s->n_runners; i++)
         worker_pool_wait(&s->runners[i]->task);
     pthread_mutex_lock(&s->lock);
+}
+
+static void wait_for_runners(struct stripes *s)
+{
+    int64_t since = clock_mono_ns(clock_system());
+
+    pthread_cond_wait(&s->finished, &s->lock);
+    s->waited_ns += is_forced(s) ? 0 : clock_mono_ns(clock_system()) - since;
 }
 
 // Seals the open batch, and rejoins older ones until at most `keep` are in the ring.
@@ -199,7 +212,7 @@ static int seal_batch(struct stripes *s, int keep, struct err *e)
         } else if (duty == DUTY_HELP) {
             help_runners(s);
         } else {
-            pthread_cond_wait(&s->finished, &s->lock);
+            wait_for_runners(s);
         }
     }
     pthread_mutex_unlock(&s->lock);
@@ -239,7 +252,7 @@ static struct stripe_facts find_facts(struct stripes *s)
 // Adds runners while their Lua states fit half of the room. Returns false if the pool has none.
 static bool equip_runners(struct stripes *s, int64_t room)
 {
-    int64_t budget = is_forced(s) ? INT64_MAX : room / 2 - s->lua_limits;
+    int64_t budget = is_forced(s) ? INT64_MAX : room / 2 - s->copy_limits;
     int wanted = s->n_stripes / 2;
 
     if (s->ring == NULL) {
@@ -253,7 +266,7 @@ static bool equip_runners(struct stripes *s, int64_t room)
         s->lacks_copies = w == NULL && budget < before; // it is no use to run the file again
         if (w == NULL)
             break;
-        s->lua_limits += before - budget;
+        s->copy_limits += before - budget;
         s->runners[s->n_runners++] = w;
     }
     return s->n_runners > 1;
@@ -386,7 +399,7 @@ int stripes_before_record(struct stripes *s, const struct input_part *p, struct 
         if ((rc = seal_batch(s, STRIPE_RING - 1, e)) != 0)
             return rc;
         begin_batch(s);
-        if (run_room(&j->run) < s->reserve)
+        if (run_room(&j->run) < s->reserve || s->backoff.left > 0)
             return close_stripes(s, 0, false, e);
     }
     s->last = inputs_flight(&j->in, p);
@@ -471,10 +484,10 @@ struct stripes *stripes_new(struct job *j)
     return s;
 }
 
-// An arena keeps one block, which is no larger than what it has last held, give or take.
+// An arena's blocks are about as large as what it has last held.
 size_t stripes_bytes(const struct stripes *s)
 {
-    size_t bytes = s != NULL ? lua_states_bytes(s) : 0;
+    size_t bytes = s != NULL ? copies_bytes(s) : 0;
 
     for (int k = 0; s != NULL && s->ring != NULL && k < STRIPE_RING; k++)
         for (int i = 0; i < s->n_stripes; i++)
@@ -498,7 +511,7 @@ void stripes_trim(struct stripes *s)
     s->ring = NULL;
     while (s->n_runners > 0)
         stripe_runner_free(s->runners[--s->n_runners]);
-    s->lua_limits = 0;
+    s->copy_limits = 0;
     s->lacks_copies = false;
 }
 

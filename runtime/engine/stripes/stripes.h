@@ -19,13 +19,14 @@
 //   CLOSED   a record, and stripes_may_open holds        lend the operator's state    OPEN
 //   OPEN     a record                                    add it; seal a full batch    OPEN
 //   OPEN     a record that may be late or is invalid;    rejoin all batches, and      CLOSED
-//            memory is short; the step's records end     reclaim the state
+//            memory is short; the step's records end;    reclaim the state
+//            the workers get too little CPU time
 //   OPEN     any error; a stripe or the step is full     stop the stripes             FAILED
 //   FAILED   the step is aborted                         back off, past its records   CLOSED
 //
 // Sealed batches wait in a ring. Runners take their parts: a few tasks of the pool, each with its
-// own copies of the Lua functions, and the job's thread whenever it would have to wait. So a busy
-// pool never holds the job up. struct stripe_schedule has those decisions.
+// own copies of the Lua functions, and the job's thread whenever it would have to wait. So the job
+// waits only for a part that is running. struct stripe_schedule has those decisions.
 //
 // Invariants:
 //   1. One runner at a time has a stripe, and a stripe runs its parts in the order of the batches.
@@ -69,22 +70,28 @@ struct stripe_facts {
 
 bool stripes_may_open(const struct stripe_facts *f);
 
-// Exponential back-off, in records, from stripes that fail or that close after a few records.
+// What a batch has cost. The times are CPU time.
+struct stripe_cost {
+    int64_t records, bytes;
+    int64_t ns, pool_ns; // that of all its parts, and of those that workers have run
+};
+
+// Back-off, in records, from stripes that fail, close after a few records, or gain no time.
 struct stripe_backoff {
-    int64_t left;   // the records to run on one thread before the next attempt
-    int64_t pause;  // the last such number after stripes that closed early
-    int64_t factor; // the last one after a failure, in multiples of the wasted work
-    int64_t debt;   // the records that must run in stripes until that failure is made up for
+    int64_t left;    // the records to run on one thread before the next attempt
+    int64_t pause;   // the last such number after stripes that closed early
+    int64_t factor;  // the last one after a failure, in multiples of the wasted work
+    int64_t debt;    // the records that must run in stripes until that failure is made up for
+    int64_t gain_ns; // the time that workers have lately saved the job, less its waits for them
 };
 
 // `is_cut`: a record that stripes cannot take has closed them.
 void stripe_backoff_closed(struct stripe_backoff *b, int64_t records, bool is_cut);
 void stripe_backoff_failed(struct stripe_backoff *b, int64_t wasted);
-
-// What a batch has cost.
-struct stripe_cost {
-    int64_t records, ns, bytes;
-};
+// Notes a batch, before which the job has waited so long. On a machine without a free core, a
+// worker may be preempted while it has a stripe. `left` then becomes positive, and stripes close.
+void stripe_backoff_rejoined(struct stripe_backoff *b, const struct stripe_cost *c,
+                             int64_t waited_ns);
 
 // Returns the number of records for a batch that may take `bytes`, given the last one's cost.
 int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes);

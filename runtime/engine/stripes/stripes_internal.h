@@ -45,7 +45,8 @@ struct stripe_part {
     char padding[64];           // against false sharing
     struct arena result_memory; // the stripe's runner writes these
     struct stripe_result *results;
-    int64_t ns, growth; // the time that the part has taken, and the bytes of state it has added
+    int64_t ns, growth; // the CPU time that the part has taken, and the bytes of state it has added
+    bool is_pooled;     // a worker has run it
     char more_padding[64];
 };
 
@@ -79,10 +80,10 @@ struct stripe_runner {
     struct operator *op;
     const struct stripe_batch *batch;
     struct stripe_part *part;
-    size_t held;                   // the stripe's state before the part
-    int64_t room;                  // the most that the part may add to that, with its results
-    uint32_t place;                // the first place at which a timer may still fire
-    struct stripe_input *input;    // the running input, until it has a result
+    size_t held;                // the stripe's state before the part
+    int64_t room;               // the most that the part may add to that, with its results
+    uint32_t place;             // the first place at which a timer may still fire
+    struct stripe_input *input; // the running input, until it has a result
     struct stripe_result **last_result;
     struct stripe_output **last_output;
 };
@@ -114,10 +115,11 @@ struct stripes {
     // Only the job's thread uses the rest.
     bool has_failed;
     bool lacks_copies;  // a function could not be copied
-    int64_t lua_limits; // the most memory that the runners' Lua states may use
+    int64_t copy_limits; // the most memory that the runners' Lua states may use
     size_t held_bytes;  // the operator's memory when the last batch was sealed
     struct stripe_backoff backoff;
     struct stripe_cost cost;   // that of the last full batch
+    int64_t waited_ns;         // since the last rejoin
     int64_t batch_records;     // the size of the open batch
     int64_t n_records;         // since the stripes opened
     struct stripe_batch *open; // the batch that is being filled
@@ -159,7 +161,8 @@ static inline void stripe_prefetch_after(const void *item, bool for_writing)
 {
     enum { LINE = 64, FROM = 1024, BYTES = 640 };
 
-    for (const char *p = (const char *)item + FROM; p < (const char *)item + FROM + BYTES; p += LINE)
+    for (const char *p = (const char *)item + FROM; p < (const char *)item + FROM + BYTES;
+         p += LINE)
         for_writing ? __builtin_prefetch(p, 1) : __builtin_prefetch(p, 0);
 }
 
