@@ -353,7 +353,8 @@ static int read_marker(struct keyed *k, struct err *e)
 static int load_within(struct keyed *k, size_t bytes, struct err *e)
 {
     int rc = read_marker(k, e);
-    struct key_loading l = {k, rc == 1 ? bytes : operator_memory_limit(k->op, PRELOAD_BYTES)};
+    size_t few = operator_memory_limit(k->op, PRELOAD_BYTES);
+    struct key_loading l = {k, rc == 1 || fail_switch("preload_all_keys") ? bytes : few};
 
     ASSERT(keyed_cache_bytes(k) == 0);
     k->marked = rc == 1;

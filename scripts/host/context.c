@@ -18,6 +18,7 @@
 #include "scripts/host/entity_call.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 
+#include "runtime/engine/table.h"
 #include "runtime/plan/fn.h"
 #include "runtime/plan/plan.h"
 #include "runtime/base/datetime.h"
@@ -299,6 +300,8 @@ static int push_field(lua_State *L, enum ctx_field f)
     case CTX_DB:
         if (c->tables == NULL)
             return luaL_error(L, "ctx.db is not available here: only in :map and :match");
+        if (c->tables->ops == NULL) // stripes are open; pcall must not catch this
+            host_raise_fatal(L, LEAT_EAGAIN, "ctx.db needs the job's thread");
         return lua_getiuservalue(L, 1, USER_DB), 1;
     case CTX_EMIT:
         lua_pushcfunction(L, ctx_emit);

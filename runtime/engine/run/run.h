@@ -142,6 +142,8 @@ struct run {
     struct start_arguments known;     // what it has evaluated for the running operator
     struct start_worker *worker;      // set in a worker's run, which has only a plan and an arena
     struct stripe_runner *runner;     // set in the run of a stripe (stripes/stripes.h)
+    // While records run ahead of stripes: what functions get as ctx.db, which fails on any use.
+    struct tables *barred_tables;
     int64_t now;              // the step's clock
     bool careful;             // flush after each record
     bool sp;                  // a savepoint is open

@@ -18,6 +18,12 @@ static int eval_on_worker(struct start_worker *w, const struct fn *f, const stru
     return rc;
 }
 
+// The plan does not know of a function that reaches ctx.db by a computed name.
+static struct tables *tables_for_call(const struct run *r)
+{
+    return r->barred_tables != NULL ? r->barred_tables : r->store->tables;
+}
+
 static inline int eval_in_run(struct run *r, const struct plan_expr *x, const struct expr_env *env,
                               struct value *out, struct err *e)
 {
@@ -34,7 +40,7 @@ static inline int eval_in_run(struct run *r, const struct plan_expr *x, const st
         return expr_eval(x->compiled, env, out, e);
     if (x->fn != NULL && r->worker != NULL)
         return eval_on_worker(r->worker, x->fn, env, out);
-    return plan_expr_eval(x, env, x->fn != NULL ? r->store->tables : NULL, out, e);
+    return plan_expr_eval(x, env, x->fn != NULL ? tables_for_call(r) : NULL, out, e);
 }
 
 int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
@@ -64,7 +70,7 @@ int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_
         .event = ev,
         .now = o->run->now,
         .arena = o->run->arena,
-        .tables = o->run->store->tables,
+        .tables = tables_for_call(o->run),
         .keyed = out->keyed,
         .entity = out->entity,
         .upgrade_from = out->upgrade_from,

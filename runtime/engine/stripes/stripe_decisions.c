@@ -37,7 +37,7 @@ static bool uses_a_table(const struct plan *p, const struct plan_node *n)
     for (int i = 0; i < p->n_tables; i++)
         if (plan_node_uses(n, i, TABLE_READS | TABLE_WRITES | TABLE_FN_UNKNOWN))
             return true;
-    return n->writes_rows;
+    return false;
 }
 
 // The operators before the node run ahead of those after it, so they must share nothing.

@@ -125,8 +125,10 @@ static int replay_time(struct stripes *s, int64_t watermark, struct err *e)
 int stripes_rejoin(struct stripes *s, const struct stripe_batch *b, struct err *e)
 {
     struct run *r = s->op->run;
+    struct tables *barred = r->barred_tables;
     int rc = 0;
 
+    r->barred_tables = NULL;
     for (int i = 0; i < s->n_stripes; i++)
         s->cursors[i] = b->parts[i].results;
     find_first_cursor(s);
@@ -144,5 +146,6 @@ int stripes_rejoin(struct stripes *s, const struct stripe_batch *b, struct err *
     }
     ASSERT(rc != 0 || s->first_cursor < 0);
     s->first_cursor = -1;
+    r->barred_tables = barred;
     return rc;
 }

@@ -150,7 +150,6 @@ int stripe_runner_call(struct stripe_runner *w, struct fn *f, struct fn_call *c,
 
     while (w->of->fns[i] != f)
         i++;
-    c->tables = NULL;
     return fn_call(w->copies[i] != NULL ? w->copies[i] : f, c, e);
 }
 

@@ -277,6 +277,7 @@ static void set_operator_type(struct stripes *s, const struct operator_type *typ
     s->op->type = type;
     operator_stats_divert(s->op->run, NULL);
     s->job->is_striped = type == &s->proxy;
+    s->op->run->barred_tables = s->job->is_striped ? &s->runners[0]->tables : NULL;
 }
 
 static bool open_stripes(struct stripes *s)

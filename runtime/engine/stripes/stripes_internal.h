@@ -71,7 +71,7 @@ struct stripe_runner {
     int first;                         // the stripe that it prefers
     struct fn *copies[STRIPE_FNS_MAX]; // of stripes.fns; NULL on the job's thread
     struct run run;
-    struct store store; // it has only `tables`, which has no operations
+    struct store store; // it has only `tables`, without operations: using ctx.db fails the stripe
     struct tables tables;
     struct arena arena;
     struct buf key;
@@ -114,9 +114,9 @@ struct stripes {
 
     // Only the job's thread uses the rest.
     bool has_failed;
-    bool lacks_copies;  // a function could not be copied
+    bool lacks_copies;   // a function could not be copied
     int64_t copy_limits; // the most memory that the runners' Lua states may use
-    size_t held_bytes;  // the operator's memory when the last batch was sealed
+    size_t held_bytes;   // the operator's memory when the last batch was sealed
     struct stripe_backoff backoff;
     struct stripe_cost cost;   // that of the last full batch
     int64_t waited_ns;         // since the last rejoin

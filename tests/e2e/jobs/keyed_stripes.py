@@ -31,6 +31,7 @@ JOB = """from "in" { time = "at", disorder = "0s", idle = false } :by "id"
         local parts = {}
         for i = 1, 40 do parts[i] = string.rep("x", 300000) .. i end
       end
+      if #v.is == 2 and pcall(function() return ctx[v.is] end) then s.n = s.n + 100 end
       s.n, s.last = s.n + 1, s.last or {}
       s.last[(s.n - 1) % 3 + 1] = { at = ctx.offset }
       ctx:timer("round", ctx.time - (ctx.time - 1767225600000) % 1010 + 1010)
@@ -125,6 +126,11 @@ class Failures(Case):
     @needs_test_build
     def test_a_call_that_is_too_large_for_a_worker_succeeds(self) -> None:
         self.same_as_one_thread("hungry")
+        self.assertEqual(self.parked(), [])
+
+    @needs_test_build
+    def test_the_database_can_be_reached_by_a_computed_name(self) -> None:
+        self.same_as_one_thread("db")
         self.assertEqual(self.parked(), [])
 
     @needs_test_build

@@ -13,13 +13,14 @@ from typing import Any
 
 from property_test_leat_runner import Engine
 
-BATCH = 10
+BATCH = 12
 PATHS = ("closed", "cut", "failed", "closed around a crash")  # how stripes can end
 CRASH_POINTS = 12  # each job has at least these
 START = 1_800_000_000_000
 # Without roomy_cache hardly any key fits, and with it a few large states do not.
-SWITCHES = ("roomy_cache", "roomy_cache", "roomy_cache,lazy_pipeline",
-            "roomy_cache,lazy_pipeline,before_sealed_commit=drop", "")
+ROOMY = "roomy_cache,preload_all_keys"
+SWITCHES = (ROOMY, ROOMY, "roomy_cache", f"{ROOMY},lazy_pipeline",
+            f"{ROOMY},lazy_pipeline,before_sealed_commit=drop", "preload_all_keys")
 JOB = """job "stripes" { version = 1, edition = @EDITION, errors = { @ERRORS } }
 local rows = table "rows" [[ id text primary key, n integer ]]
 local function on(v, ctx)
@@ -80,6 +81,10 @@ TIMERS = ("ctx.state = nil return { id = name, n = n }", "ctx.state = nil",
           'if ctx.time % 4000 < 3000 then ctx:timer(name, ctx.time + 1000) end '
           'ctx:emit { id = "tick", n = n } return { id = name, n = ctx.time % 100000 }')
 BEFORE = (':by "id"', ':where "n ~= 3" :by("id", "n % 2")', ':set { x = "x or 0" } :by "id"',
+          # The plan cannot see that this reads a table which is written downstream.
+          ':map(function(v, ctx) local ok, row = pcall(function() return v.at % 7 == 0 and '
+          'ctx[("bd"):reverse()].rows:get(v.id) end) return with(v, { x = ok and row and row.n }) '
+          'end) :by "id"',
           ':map(function(v, ctx) if v.n == 1 then ctx:emit(with(v, { id = "twin" })) end '
           'return v end) :by "id"')
 AFTER = ('p :map(checked) :to "out"',
@@ -167,7 +172,7 @@ def check(leat: str, seeds: Sequence[int]) -> tuple[Counter[str], dict[int, str]
                                 if one != many or 'got "hash' not in str(many)}
         paths.update(base.paths)
         base.paths.clear()
-        engine = base.with_switch("roomy_cache,report_stripes")
+        engine = base.with_switch(f"{ROOMY},report_stripes")
         differences |= {seed: why for seed in seeds if (why := _crash(engine, seed))}
         paths["closed around a crash"] = base.paths["closed"]
     return paths, differences
