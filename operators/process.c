@@ -18,7 +18,7 @@
 // a parked record locks stay in its state, where that record may still cancel them. The
 // state is kept as MessagePack and written when that has changed. A small state is copied for each
 // call; a large one is edited in place (operators/cache/process_state_edits.h).
-#include "operators/process.h"
+#include "operators/process_internal.h"
 
 #include "operators/support/calls.h"
 #include "operators/cache/process_state_edits.h"

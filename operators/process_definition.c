@@ -4,7 +4,7 @@
 // functions. process.c runs it.
 #include "operators/cache/stored_pending_items.h"
 #include "operators/operators.h"
-#include "operators/process.h"
+#include "operators/process_internal.h"
 #include "operators/support/mixed_keys.h"
 
 #include "runtime/plan/editions/editions.h"

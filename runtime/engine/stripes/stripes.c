@@ -249,7 +249,7 @@ static struct stripe_facts find_facts(struct stripes *s)
         .room = run_room(r)};
 }
 
-// Adds runners while their Lua states fit half of the room. Returns false if the pool has none.
+// Adds runners while their Lua states fit half of the room for state. Returns false if the pool has none.
 static bool equip_runners(struct stripes *s, int64_t room)
 {
     int64_t budget = is_forced(s) ? INT64_MAX : room / 2 - s->copy_limits;
@@ -285,7 +285,7 @@ static bool open_stripes(struct stripes *s)
     struct stripe_facts facts = find_facts(s);
     struct run *r = s->op->run;
 
-    if (!stripes_may_open(&facts) || !equip_runners(s, facts.room))
+    if (!stripes_may_open(&facts) || !equip_runners(s, run_state_room(r)))
         return false;
     for (int i = 0; i < s->n_stripes; i++) {
         memset(s->instances[i], 0, s->type->size);

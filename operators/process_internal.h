@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What the operator `process` (process.c) shares with its definition (process_definition.c).
-#ifndef LEAT_OPERATORS_PROCESS_H
-#define LEAT_OPERATORS_PROCESS_H
+#ifndef LEAT_OPERATORS_PROCESS_INTERNAL_H
+#define LEAT_OPERATORS_PROCESS_INTERNAL_H
 
 #include "runtime/engine/operator.h"
 
