@@ -209,6 +209,7 @@ static struct keyed_entry *entry_new(struct keyed *k, struct bytes key,
     int part = k->n_parts > 1 ? stripe_of(rowcache_hash(key), k->n_parts) : 0;
     struct keyed_entry *x;
 
+    ASSERT(&k->parts[part] >= k->own && &k->parts[part] < k->own_end);
     key_spellings_note(&k->spellings, parts);
     group_key_plain(parts, k->n_key, plain);
     x = slab_alloc(&k->parts[part].slabs, keyblock_size(sizeof(*x), key, plain, k->n_key));
@@ -433,9 +434,10 @@ static bool is_storable(const struct value *parts, int n)
     return true;
 }
 
+// A stripe must not look into another part, whatever it prefetches.
 static struct rowcache *cache_of(const struct keyed *k, uint64_t hash)
 {
-    return &k->parts[stripe_of(hash, k->n_parts)].cache;
+    return k->is_stripe ? &k->own->cache : &k->parts[stripe_of(hash, k->n_parts)].cache;
 }
 
 // A timer runs as a record, and so looks up the entry that keyed_next has just returned.

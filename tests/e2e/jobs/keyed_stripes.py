@@ -3,7 +3,6 @@
 """Tests `process` on several threads (runtime/engine/stripes/stripes.h) in a server: its results,
 and functions that fail, crash the process, never end or need much memory."""
 import json
-import os
 import re
 import sqlite3
 import sys
@@ -85,9 +84,8 @@ class Results(Case):
     @needs_test_build
     def test_timers_of_one_time_fire_in_the_order_of_their_keys(self) -> None:
         alone = self.same_as_one_thread("good")
-        if len(os.sched_getaffinity(0)) > 1:
-            compare("as in a release", alone, self.result("", "release_memory_limits"))
-            self.assertGreater(self.parallel, 0)
+        compare("as in a release", alone, self.result("", "release_memory_limits"))
+        self.assertEqual(self.parallel > 0, self.n_workers > 0)  # there are none with one core
         self.assertNotEqual(self.result("always", "stripes_ignore_keys"), alone)
 
     @needs_test_build
