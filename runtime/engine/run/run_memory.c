@@ -9,6 +9,7 @@
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
@@ -26,18 +27,34 @@ size_t run_held(const struct run *r)
     return n;
 }
 
-bool run_is_full(const struct run *r)
+int64_t run_state_room(const struct run *r)
 {
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
 
-    if (r->memory.outputs > 0 &&
-        r->out.bytes.n + r->out.n * sizeof *r->out.rows >= r->memory.outputs)
-        return true;
     buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
-    return run_held(r) + buffered >= r->memory.step + r->memory.lent;
+    return (int64_t)(r->memory.step + r->memory.lent) - (int64_t)(run_held(r) + buffered);
+}
+
+static int64_t output_room(const struct run *r)
+{
+    size_t bytes = r->out.bytes.n + r->out.n * sizeof *r->out.rows;
+
+    return r->memory.outputs > 0 ? (int64_t)r->memory.outputs - (int64_t)bytes : INT64_MAX;
+}
+
+bool run_is_full(const struct run *r)
+{
+    return output_room(r) <= 0 || run_state_room(r) <= 0;
+}
+
+int64_t run_room(const struct run *r)
+{
+    int64_t to_commit = r->plan->commit.bytes - (int64_t)r->out.bytes.n;
+
+    return min_i64(run_state_room(r), min_i64(output_room(r), to_commit));
 }
 
 size_t operator_memory_allowance(const struct operator *o)
