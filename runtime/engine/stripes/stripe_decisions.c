@@ -52,10 +52,10 @@ static const char *upstream_obstacle(const struct plan *p, const struct plan_nod
             return "the stream branches before it";
         if (n->kind == NODE_SOURCE)
             return n->source.changelog ? "its input is a changelog" : NULL;
+        if (n->kind == NODE_CHANGES || uses_a_table(p, n)) // a lookup join has the hooks below too
+            return "an operator before it uses a table";
         if (t->flush != NULL || t->watermark != NULL || t->settle != NULL || t->row != NULL)
             return "an operator before it has state";
-        if (n->kind == NODE_CHANGES || uses_a_table(p, n))
-            return "an operator before it uses a table";
         if (plan_node_sets_time(n))
             return "an operator before it changes the event time";
     }
