@@ -58,7 +58,7 @@ tsan_unit(cluster peer_channel raft_thread)
 
 tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always LEAT_WORKERS=4)
 tsan_outside(e2e/broker/compaction.py -k a_table_is_rebuilt -k of_each_codec)
-tsan_outside(e2e/jobs/decode_ahead_thread.py Json Avro)
+tsan_outside(e2e/jobs/decode_ahead_thread.py Json Avro Lookups)
 tsan_outside(e2e/jobs/keyed_stripes.py Results Failures.test_a_record_that_fails_is_parked)
 tsan_outside(e2e/jobs/rebuild_switchover.py -k differing_outputs -k a_hold_lasts)
 tsan_outside(e2e/jobs/rebuild_table_differences.py -k an_unexplained_difference)
