@@ -291,7 +291,7 @@ static struct batch_builder *builder_for(struct driver *d, struct driver_topic *
 
 void driver_batch_begin(struct driver *d)
 {
-    d->batching = true;
+    d->batching = !fail_switch("one_record_batches");
 }
 
 int driver_batch_end(struct driver *d, struct err *e)

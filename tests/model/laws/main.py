@@ -14,6 +14,7 @@ from pathlib import Path
 import cured_runs
 import edited_runs
 import generate_random_jobs
+import lookup_runs
 import parked_runs
 import property_test_oracles
 import receiver_runs
@@ -120,12 +121,12 @@ def arguments():
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
     p.add_argument("--only",
-                   choices=["edits", "parked", "receivers", "search", "stripes", "tables",
-                            "workers"],
+                   choices=["edits", "lookups", "parked", "receivers", "search", "stripes",
+                            "tables", "workers"],
                    help="edit the jobs while they run (law 6), only do so over parked records, "
                         "compare receivers (law 4), compare search indexes with fresh ones, "
                         "compare buffered writes with plain ones, or compare pools of workers, "
-                        "or only do so for `process` in stripes")
+                        "or only do so for `process` in stripes or for lookup joins")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -197,10 +198,10 @@ def main():
         return search_runs.main(args, seeds)
     if args.only == "parked":
         return int(not parked_runs.main(args, seeds))
-    if args.only == "stripes":
+    if runs := {"lookups": lookup_runs, "stripes": stripe_runs}.get(args.only):
         if args.print:
-            return print(*map(stripe_runs.draw, seeds), sep="\n") or 0
-        return int(not stripe_runs.main(args, seeds))
+            return print(*map(runs.draw, seeds), sep="\n") or 0
+        return int(not runs.main(args, seeds))
     if args.only == "tables":
         return _main_of_tables(args, seeds)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
@@ -226,6 +227,7 @@ def main():
         has_passed = parked_runs.main(args, seeds) and has_passed
     if args.only == "workers":
         has_passed = stripe_runs.main(args, seeds) and has_passed
+        has_passed = lookup_runs.main(args, seeds) and has_passed
     return 0 if has_passed else 1
 
 

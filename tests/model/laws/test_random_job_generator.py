@@ -13,6 +13,7 @@ from unittest import mock
 import edit_oracles
 import edited_runs
 import generate_random_jobs
+import lookup_runs
 import parked_runs
 import receiver_runs
 import rejected_runs
@@ -338,6 +339,17 @@ class Tables(unittest.TestCase):
         for switch in ("tables_changes_twice", "tables_expire_unflushed"):
             faulty = engine.with_switch(switch)
             found = (table_runs.check(faulty, range(i, i + 10))[1] for i in range(1, 100, 10))
+            self.assertTrue(any(found), switch)
+
+
+class Lookups(unittest.TestCase):
+    def test_workers_that_read_stale_rows_differ(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no deliberate bugs")
+        for switch in ("pool_keeps_stale_rows", "pool_reads_after_handover"):
+            faulty = engine.with_switch(switch)
+            found = (lookup_runs.check(faulty, range(i, i + 12)) for i in range(1, 96, 12))
             self.assertTrue(any(found), switch)
 
 
