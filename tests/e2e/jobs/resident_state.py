@@ -48,7 +48,9 @@ from "events" :by "k" :process {
   end,
   timer = function() end }
 """
-WINDOWS = """job "j" { version = 1, errors = { retry = {} }, commit = { every = "1h" } }
+# A step is longer than a window, and several are needed since a process never seals its first.
+WINDOWS = """job "j" { version = 1, errors = { retry = {} },
+  commit = { every = "1h", records = 700 } }
 from "events" { time = "at", disorder = "1s", idle = false } :by "k" :window { size = "1m" }
   :aggregate { n = count(), total = sum "x", most = max "y" } :into "minutes"
 """
