@@ -5,6 +5,7 @@
 
 #include <time.h>
 
+#include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
@@ -13,6 +14,8 @@
 enum {
     PARTS_PER_TASK = 64, // then the task leaves its worker to other jobs
     INPUTS_AHEAD = 3,    // the distance at which the state of a key is prefetched
+    CLOCK_EVERY_INPUTS = 16,
+    PART_MS_MAX = 1000, // about a hundred times what a whole batch is sized for
 };
 
 // --- copies of events ---
@@ -184,14 +187,19 @@ static struct stripe_input *look_ahead(struct stripe_runner *w, struct stripe_in
     return x->next;
 }
 
+// Fails if records have become far slower than those by which the batch was sized. The step cannot
+// end before the ring is empty, and that would delay commits and a stop by minutes.
 static int run_inputs(struct stripe_runner *w, struct err *e)
 {
     struct stripe_input *ahead = w->part->inputs;
-    int rc = 0;
+    int64_t until = clock_mono_ms(clock_system()) + PART_MS_MAX;
+    int rc = 0, n = 0;
 
     for (int i = 0; i < INPUTS_AHEAD; i++)
         ahead = look_ahead(w, ahead);
     for (struct stripe_input *x = w->part->inputs; x != NULL && rc == 0; x = x->next) {
+        if (++n % CLOCK_EVERY_INPUTS == 0 && clock_mono_ms(clock_system()) > until)
+            return LEAT_EBUDGET;
         ahead = look_ahead(w, ahead);
         if ((rc = fire_before(w, x->place, e)) != 0)
             break;

@@ -42,6 +42,7 @@
 //   7. Batches and Lua states count as the operator's memory. Stripes close while a quarter of the
 //      step's room is left, and batches are sized so that a full ring takes half of that. A
 //      stripe fails if one part needs more than its share of the room, as for a burst of timers.
+//   8. A stripe also fails if one part takes over a second, so that the step can end in time.
 #ifndef LEAT_ENGINE_STRIPES_STRIPES_H
 #define LEAT_ENGINE_STRIPES_STRIPES_H
 
