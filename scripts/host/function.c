@@ -347,8 +347,11 @@ static struct fn *lua_fn_copy(struct fn *base, struct fn *beside, int64_t *budge
     copy->nulls = f->nulls;
     copy->untyped_fields = f->untyped_fields;
     copy->original = f;
-    if (prepare(copy, &(struct err){0}) == 0)
+    if (prepare(f, &(struct err){0}) == 0 && prepare(copy, &(struct err){0}) == 0) {
+        buf_clear(&copy->assignments); // with less memory, its own analysis may have found fewer
+        buf_append_bytes(&copy->assignments, buf_bytes(&f->assignments));
         return &copy->base;
+    }
     lua_fn_free(&copy->base);
     return NULL;
 }
