@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The pool of worker threads that all jobs of the process share. Workers run the stateless start of
-// a plan (input/decode_ahead.h), and pack the batches of its outputs (output/outputs.c).
+// a plan (input/decode_ahead.h) and the stripes of its first keyed operator (stripes/stripes.h),
+// and pack the batches of its outputs (output/outputs.c).
 //
 // A task is work that its job could do as well, and a job takes back what no worker has started. So
 // a job never waits in the queue, and a job that keeps all workers busy cannot starve another. The
