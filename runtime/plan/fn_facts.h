@@ -175,8 +175,7 @@ struct fn_facts {
     struct name_set written_for_nil; // the tables that it may write when the record is nil
     enum fact may_drop;              // it returns nil for a record that is not nil
 
-    // Stored plans have this fact, so it is never FACT_NO for code with the constant "db". A
-    // computed index of ctx counts too, but not where the analysis has lost track of ctx.
+    // Stored plans have this fact, so it is never FACT_NO for code with the constant "db".
     enum fact uses_db;
     enum fact uses_sql;
     struct name_set statements;                  // the SQL that it gives to ctx.db:sql

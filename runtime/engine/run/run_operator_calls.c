@@ -18,7 +18,7 @@ static int eval_on_worker(struct start_worker *w, const struct fn *f, const stru
     return rc;
 }
 
-// A function can reach ctx.db without the plan's knowledge (fn_facts.uses_db).
+// The plan does not know of a function that reaches ctx.db by a computed name.
 static struct tables *tables_for_call(const struct run *r)
 {
     return r->barred_tables != NULL ? r->barred_tables : r->store->tables;

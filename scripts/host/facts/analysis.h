@@ -180,7 +180,6 @@ struct analysis {
     bool is_in_doubt;          // the instruction is in a loop that may have no rounds
     bool is_conditional;       // some calls of the analysed function do not reach the instruction
     bool has_grown;            // in this round
-    bool has_third_parameter;  // the second may then be an entity's state instead of ctx
     bool follows_nulls;        // see nulls.c
     bool follows_flows;        // see flows.c
     struct bytes absent_field; // a field that the record lacks in this run, if not empty
@@ -200,7 +199,6 @@ struct analysis {
     struct table_call *table_calls;
     struct values statements; // the first arguments of ctx.db:sql, as names
     bool uses_db, uses_sql, deletes_rows;
-    bool computes_ctx_name; // it indexes ctx by a computed name, which may be "db"
     bool reads_headers, decodes_bytes, uses_metatable, reads_event;
     bool uses_stored_whole;   // an ATOM_STORED escapes, is stored, or is read by a computed name
     unsigned string_operands; // the kinds of the values that are given to string functions

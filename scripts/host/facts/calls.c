@@ -288,7 +288,6 @@ void analysis_run(struct analysis *x, struct atom function, unsigned record)
 
     if (has_third)
         arguments[1] = nulls_origin(x, arguments[1], ORIGIN_ENTITY, BYTES_NULL);
-    x->has_third_parameter = has_third;
     x->built = &x->foreign;
     do {
         x->round++;

@@ -256,13 +256,6 @@ static struct values get(struct analysis *x, struct atom *of, const struct atom 
     }
 }
 
-// `state[name]` in an entity's `decide` does not count, although its state seems to be ctx.
-static bool computes_ctx_name(const struct analysis *x, struct values table, struct values key)
-{
-    return (table.kinds & ATOM_CTX) && !(x->has_third_parameter && (table.kinds & ATOM_OTHER)) &&
-           (key.kinds & ~(unsigned)(ATOM_TEXT | ATOM_FALSE | KEYS_NUMERIC));
-}
-
 struct values index_get(struct analysis *x, struct values table, struct values key)
 {
     struct values v = {0};
@@ -272,7 +265,6 @@ struct values index_get(struct analysis *x, struct values table, struct values k
     if (key.kinds & ATOMS_FALSY)
         v = values_of_kinds(x, table.kinds & ~(unsigned)ATOMS_FALSY ? ATOM_NIL : 0);
     key = values_without(x, key, ATOM_NIL);
-    x->computes_ctx_name |= computes_ctx_name(x, table, key);
     for (size_t i = 0; i < table.n && !analysis_gave_up(x); i++)
         for (size_t k = 0; k < key.n; k++)
             if (key.atoms[k]->kind != ATOM_FALSE || (table.atoms[i]->kind & TABLES_WITH_ANY_KEY))

@@ -380,8 +380,7 @@ static enum fact find_sets_key(struct analysis *x, const struct fn_facts *facts)
 static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct arena *a)
 {
     bool is_lost = (x->escaped.kinds & ATOM_CTX) != 0;
-    bool is_db_lost = (x->escaped.kinds & ATOM_DB) || x->computes_ctx_name ||
-                      (is_lost && has_constant(facts, "db"));
+    bool is_db_lost = (x->escaped.kinds & ATOM_DB) || (is_lost && has_constant(facts, "db"));
     enum fact sets_key = find_sets_key(x, facts);
 
     facts->uses_db =

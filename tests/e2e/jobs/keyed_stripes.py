@@ -20,10 +20,9 @@ from tests.support.server import Server, leat, main
 
 T0 = 1767225600000
 ODD = 2345  # the offset of the one unusual record
-# The third parameter of `on` hides from the plan that ctx[v.is] may be ctx.db.
 JOB = """from "in" { time = "at", disorder = "0s", idle = false } :by "id"
   :process { state = { n = 0 },
-    on = function(v, ctx, _)
+    on = function(v, ctx)
       local s = ctx.state
       if v.is == "failing" then error "it fails" end
       while v.is == "endless" do end

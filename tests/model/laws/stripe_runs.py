@@ -81,8 +81,8 @@ TIMERS = ("ctx.state = nil return { id = name, n = n }", "ctx.state = nil",
           'if ctx.time % 4000 < 3000 then ctx:timer(name, ctx.time + 1000) end '
           'ctx:emit { id = "tick", n = n } return { id = name, n = ctx.time % 100000 }')
 BEFORE = (':by "id"', ':where "n ~= 3" :by("id", "n % 2")', ':set { x = "x or 0" } :by "id"',
-          # The third parameter hides from the plan that this reads a table written downstream.
-          ':map(function(v, ctx, _) local ok, row = pcall(function() return v.at % 7 == 0 and '
+          # The plan cannot see that this reads a table which is written downstream.
+          ':map(function(v, ctx) local ok, row = pcall(function() return v.at % 7 == 0 and '
           'ctx[("bd"):reverse()].rows:get(v.id) end) return with(v, { x = ok and row and row.n }) '
           'end) :by "id"',
           ':map(function(v, ctx) if v.n == 1 then ctx:emit(with(v, { id = "twin" })) end '

@@ -43,10 +43,6 @@ static const struct {
      "local on = { a = function(c) c.db.p:get(1) end, b = function(c) c.db.q:delete(1) end }",
      "on[v.kind](ctx)"},
     {"read(p) db(yes)", "local DB = 'db'", "return ctx[DB].p:get(1)"},
-    {"read(*) written(*) db(unknown) sql(unknown)", "", "return ctx[v.name].p:get(1)"},
-    {"written(*) db(unknown)", "local function f(c, k) return c[k .. 'b'] end",
-     "f(ctx, 'd').p:delete(1)"},
-    {"read() written() db(no)", "", "return ctx[v.a and 'time' or 'now'], ctx.state[v.name]"},
     {"read(*) written(*)", "", "return ctx.db[v.name]:get(1)"},
     {"read(*) written(*) sql(yes)", "", "return ctx.db:sql('select 1')"},
     {"read(p *) methods(*)",
@@ -266,18 +262,6 @@ static void a_field_is_no_method_of_an_escaped_ctx(void **state)
     assert_false(fn_calls_method(fx->fn, "deadline"));
 }
 
-static void the_state_of_an_entity_is_not_ctx(void **state)
-{
-    struct fixture *fx = *state;
-
-    fx->time_ms = 60000;
-    assert_int_equal(given_file(fx, "job 't' {} from 'a' "
-                                    ":map(function(command, s, ctx) return s[command.name] end)"),
-                     0);
-    fx->fn = script_fn_new(fx->script, 1, 1);
-    assert_int_equal(fn_facts(fx->fn)->uses_db, FACT_NO);
-}
-
 int suite_scripts_facts(void)
 {
     const struct CMUnitTest tests[] = {
@@ -288,7 +272,6 @@ int suite_scripts_facts(void)
         cmocka_unit_test_setup_teardown(code_that_is_too_deep_is_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(a_long_chain_of_copies_is_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(a_field_is_no_method_of_an_escaped_ctx, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_state_of_an_entity_is_not_ctx, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
