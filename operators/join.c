@@ -17,6 +17,7 @@
 // (a nil value of a changelog, or of a table's changes) has nothing to join on and is passed on.
 #include "operators/join.h"
 
+#include "operators/cache/keyed.h"
 #include "operators/join_key_forms.h"
 #include "operators/support/cells.h"
 #include "operators/support/object_builder.h"
@@ -421,6 +422,12 @@ static void join_aborted(struct operator *o)
         queue_aborted(&((struct join *)o)->queue);
 }
 
+static void join_prefetch(struct operator *o, const uint64_t *hashes, int n)
+{
+    if (of_streams(o))
+        waiting_prefetch(&((struct join *)o)->buffer, hashes, n);
+}
+
 static size_t join_held(struct operator *o)
 {
     struct join *j = (struct join *)o;
@@ -468,6 +475,8 @@ static const struct operator_type operator_join = {
     .process = join_process,
     .is_parallel = true,
     .needs_job = join_needs_job,
+    .hash_key = keyed_hash_key,
+    .prefetch = join_prefetch,
     .watermark = join_watermark,
     .horizon = join_horizon,
     .due = join_due,

@@ -149,6 +149,11 @@ static void lag_aborted(struct operator *o)
     keyed_aborted(keyed_of(o));
 }
 
+static void lag_prefetch(struct operator *o, const uint64_t *hashes, int n)
+{
+    keyed_prefetch(keyed_of(o), hashes, n);
+}
+
 static size_t lag_held(struct operator *o)
 {
     return keyed_held(keyed_of(o));
@@ -174,6 +179,8 @@ static const struct operator_type operator_lag = {
     .size = sizeof(struct lag),
     .open = lag_open,
     .process = lag_process,
+    .hash_key = keyed_hash_key,
+    .prefetch = lag_prefetch,
     .watermark = operator_nothing_due,
     .horizon = lag_horizon,
     .due = operator_never_due,

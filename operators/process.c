@@ -431,9 +431,9 @@ static int process_process(struct operator *o, struct event *ev, int input, stru
     return input == INPUT_SELF ? call_timer(p, x, ev, e) : call_keyed(p, x, ev, false, e);
 }
 
-static void process_prefetch(struct operator *o, uint64_t hash)
+static void process_prefetch(struct operator *o, const uint64_t *hashes, int n)
 {
-    keyed_prefetch(&((struct process *)o)->keyed, hash);
+    keyed_prefetch(&((struct process *)o)->keyed, hashes, n);
 }
 
 static int fire(struct process *p, struct keyed_entry *x, struct err *e)

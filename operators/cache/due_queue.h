@@ -2,7 +2,7 @@
 //
 // A priority queue of an operator's in-memory items by due time, in two parts. Times mostly arrive
 // in order, and those are appended to a sorted FIFO queue in constant time. The others go to a
-// binary heap (due_time_heap.h). The first item is the earlier of the two parts' first items.
+// heap (due_time_heap.h). The first item is the earlier of the two parts' first items.
 #ifndef LEAT_OPERATORS_CACHE_DUE_QUEUE_H
 #define LEAT_OPERATORS_CACHE_DUE_QUEUE_H
 

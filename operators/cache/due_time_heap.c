@@ -3,6 +3,14 @@
 
 #include "runtime/base/array.h"
 
+// Each level that an item passes writes to another item, which is rarely in the CPU's cache.
+enum { CHILDREN = 4 };
+
+static inline size_t parent_of(size_t i)
+{
+    return (i - 1) / CHILDREN;
+}
+
 static inline bool is_before(const struct dueheap *h, struct due_slot a, struct due_slot b)
 {
     return a.at != b.at ? a.at < b.at : h->is_before(a.link, b.link);
@@ -13,9 +21,10 @@ static bool slot_is_valid(const struct dueheap *h, size_t i)
 {
     const struct due_slot *s = h->slots;
 
-    return i < h->n && s[i].link->place == i + 1 && (i == 0 || s[(i - 1) / 2].at <= s[i].at) &&
-           (2 * i + 1 >= h->n || s[i].at <= s[2 * i + 1].at) &&
-           (2 * i + 2 >= h->n || s[i].at <= s[2 * i + 2].at);
+    for (size_t child = CHILDREN * i + 1; child < h->n && parent_of(child) == i; child++)
+        if (s[i].at > s[child].at)
+            return false;
+    return i < h->n && s[i].link->place == i + 1 && (i == 0 || s[parent_of(i)].at <= s[i].at);
 }
 
 static void put(struct dueheap *h, size_t i, struct due_slot s)
@@ -27,15 +36,17 @@ static void put(struct dueheap *h, size_t i, struct due_slot s)
 // Returns the child of slot i that is due first; h->n or more if it has no child.
 static inline size_t first_child(const struct dueheap *h, size_t i)
 {
-    size_t left = 2 * i + 1;
+    size_t first = CHILDREN * i + 1, end = first + CHILDREN < h->n ? first + CHILDREN : h->n;
 
-    return left + 1 < h->n && is_before(h, h->slots[left + 1], h->slots[left]) ? left + 1 : left;
+    for (size_t child = first + 1; child < end; child++)
+        first = is_before(h, h->slots[child], h->slots[first]) ? child : first;
+    return first;
 }
 
 static void sift_up(struct dueheap *h, size_t i, struct due_slot s)
 {
-    for (; i > 0 && is_before(h, s, h->slots[(i - 1) / 2]); i = (i - 1) / 2)
-        put(h, i, h->slots[(i - 1) / 2]);
+    for (; i > 0 && is_before(h, s, h->slots[parent_of(i)]); i = parent_of(i))
+        put(h, i, h->slots[parent_of(i)]);
     put(h, i, s);
 }
 
@@ -78,7 +89,7 @@ void dueheap_remove(struct dueheap *h, struct due_link *link)
     if (last.link == link)
         return;
     // Move the hole down to a leaf, then sift the former last item up from there. That item usually
-    // belongs near the bottom, so this takes half the comparisons of sift_down.
+    // belongs near the bottom, so this takes fewer comparisons than sift_down.
     for (size_t child; (child = first_child(h, i)) < h->n; i = child)
         put(h, i, h->slots[child]);
     sift_up(h, i, last);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An indexed binary min-heap of an operator's in-memory items by due time, in which any item can be
+// An indexed 4-ary min-heap of an operator's in-memory items by due time, in which any item can be
 // moved or removed. dueindex.h does the same for state rows.
 //
 // The heap's user breaks ties between equal times with is_before, which must be a total order. Then

@@ -251,6 +251,22 @@ void groups_prefetch_from(const struct groups *gs, int64_t start, uint64_t hash)
             prefetch_line(gs->windows[i]->slots[hash & (gs->windows[i]->cap - 1)].group);
 }
 
+void groups_prefetch_keys(const struct groups *gs, const uint64_t *hashes, int n)
+{
+    const struct group_window *w = gs->hot;
+
+    for (int i = 0; i < n; i++)
+        groups_prefetch(gs, hashes[i]);
+    for (int i = 0; i < n && w != NULL && w->cap > 0; i++) {
+        size_t at = hashes[i] & (w->cap - 1);
+
+        while (w->slots[at].group != NULL && w->slots[at].hash != hashes[i])
+            at = (at + 1) & (w->cap - 1);
+        if (w->slots[at].group != NULL)
+            prefetch_bytes(w->slots[at].group, group_size(gs));
+    }
+}
+
 struct group *group_find(const struct group_window *w, struct bytes key, uint64_t hash)
 {
     if (w->cap == 0)
@@ -401,8 +417,11 @@ static struct bytes key_of(const void *group)
 void groups_prefetch_ahead(const struct groups *gs, const struct keysort_item *at,
                            const struct keysort_item *end)
 {
-    if (end - at > PREFETCH_AHEAD)
-        prefetch_bytes(at[PREFETCH_AHEAD].what, group_size(gs));
+    size_t left = (size_t)(end - at);
+
+    if (left % PREFETCH_AHEAD == 0) // see prefetch_end
+        for (size_t i = PREFETCH_AHEAD; i < prefetch_end(0, 1, left); i++)
+            prefetch_bytes(at[i].what, group_size(gs));
 }
 
 size_t groups_collect(struct groups *gs, const struct group_window *w, bool only_listed,

@@ -110,9 +110,11 @@ static inline void groups_prefetch(const struct groups *gs, uint64_t hash)
         prefetch_line(&gs->hot->slots[hash & (gs->hot->cap - 1)]);
 }
 
+// Prefetches the slots and the groups of several keys in that window.
+void groups_prefetch_keys(const struct groups *gs, const uint64_t *hashes, int n);
 // Prefetches the likely groups of a key in the window at `start` and in the next few.
 void groups_prefetch_from(const struct groups *gs, int64_t start, uint64_t hash);
-// Prefetches the group that a loop over sorted groups, now at `at`, will soon reach.
+// Prefetches the groups that a loop over sorted groups, now at `at`, will soon reach.
 void groups_prefetch_ahead(const struct groups *gs, const struct keysort_item *at,
                            const struct keysort_item *end);
 

@@ -67,13 +67,6 @@ static bool is_before(struct due_link *a, struct due_link *b)
     return bytes_cmp(entry_due(a)->k.key, entry_due(b)->k.key) < 0;
 }
 
-// Prefetches an entry and the parts of a short key, which follow it.
-static void prefetch_entry(const struct keyed_entry *x)
-{
-    prefetch_bytes(x, sizeof(*x));
-    prefetch_bytes(x + 1, 64);
-}
-
 static void prefetch_due(struct queue_link *link, bool near)
 {
     if (!near)
@@ -526,16 +519,17 @@ uint64_t keyed_hash_key(const struct value *key, struct buf *scratch)
     return keyed_encode(scratch, parts, n, NULL) == 0 ? rowcache_hash(buf_bytes(scratch)) : 0;
 }
 
-// A lookup misses the CPU's cache twice, at the slot and at the entry that it points to. So each
-// call prefetches the slot of its own key, and the entry of the previous call's key.
-void keyed_prefetch(struct keyed *k, uint64_t hash)
+// A lookup misses the CPU's cache twice, at the slot and at the entry that it points to.
+void keyed_prefetch(const struct keyed *k, const uint64_t *hashes, int n)
 {
-    struct cached *c = rowcache_guess_hash(cache_of(k, k->announced), k->announced);
+    for (int i = 0; i < n; i++)
+        rowcache_prefetch(cache_of(k, hashes[i]), hashes[i]);
+    for (int i = 0; i < n; i++) {
+        struct cached *c = rowcache_guess_hash(cache_of(k, hashes[i]), hashes[i]);
 
-    rowcache_prefetch(cache_of(k, hash), hash);
-    if (c != NULL)
-        prefetch_entry(entry_of(c));
-    k->announced = hash;
+        if (c != NULL)
+            prefetch_entry(entry_of(c));
+    }
 }
 
 // --- by time ---
@@ -656,10 +650,10 @@ static void clean_part(struct keyed *k, struct rowcache *c)
     for (size_t i = 0; i < n; i++) {
         struct keyed_entry *x = entry_of(c->dirty[i]);
 
-        if (i + PREFETCH_AHEAD < n)
-            prefetch_entry(entry_of(c->dirty[i + PREFETCH_AHEAD]));
-        if (i + PREFETCH_AHEAD / 2 < n)
-            prefetch_removal(k, entry_of(c->dirty[i + PREFETCH_AHEAD / 2]));
+        for (size_t far = i + 2 * PREFETCH_AHEAD; far < prefetch_end(i, 2, n); far++)
+            prefetch_entry(entry_of(c->dirty[far]));
+        for (size_t near = i + PREFETCH_AHEAD; near < prefetch_end(i, 1, n); near++)
+            prefetch_removal(k, entry_of(c->dirty[near]));
         x->rows.dirty = false;
         if (k->whole && x->body.n == 0) {
             rowcache_remove(c, x->k.key);

@@ -108,7 +108,6 @@ struct keyed {
     size_t n_unindexed, cap_unindexed;
     size_t n_reindexed; // how many of the first items of `unindexed` have been written
     bool index_noted;   // whether the job database says that the index exists
-    uint64_t announced; // the hash that keyed_prefetch was last given
     struct key_spellings spellings;
     struct buf scratch;
     struct arena arena;
@@ -159,7 +158,7 @@ bool keyed_defer(struct keyed *k, struct keyed_entry *x);
 
 // These implement the hooks of the same names in struct operator_type.
 uint64_t keyed_hash_key(const struct value *key, struct buf *scratch);
-void keyed_prefetch(struct keyed *k, uint64_t hash);
+void keyed_prefetch(const struct keyed *k, const uint64_t *hashes, int n);
 unsigned keyed_touches(const struct operator *o);
 int keyed_resume(struct keyed *k, const struct value *key, struct err *e) LEAT_CHECKED;
 int keyed_flush(struct keyed *k, struct err *e) LEAT_CHECKED;

@@ -364,10 +364,8 @@ static int write_sorted(struct keyed *k, const struct keysort_item *items, size_
     for (size_t i = 0; i < n && rc == 0; i++) {
         struct keyed_entry *x = items[i].what;
 
-        if (i + PREFETCH_AHEAD < n) {
-            prefetch_bytes(items[i + PREFETCH_AHEAD].what, sizeof(*x));
-            prefetch_bytes((struct keyed_entry *)items[i + PREFETCH_AHEAD].what + 1, 64);
-        }
+        for (size_t next = i + PREFETCH_AHEAD; next < prefetch_end(i, 1, n); next++)
+            prefetch_entry(items[next].what);
         if (run_is_careful(k->op->run)) // otherwise a failure aborts the step
             run_undo_bytes(k->op->run, &x->rows, sizeof(x->rows));
         rc = write_rows(k, x, &batch, e);

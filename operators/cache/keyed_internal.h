@@ -5,6 +5,7 @@
 #define LEAT_OPERATORS_CACHE_KEYED_INTERNAL_H
 
 #include "operators/cache/keyed.h"
+#include "operators/cache/prefetch.h"
 
 static inline struct state_key row_key(const struct keyed_entry *x, int64_t at)
 {
@@ -24,6 +25,13 @@ static inline struct keyed_entry *entry_due(struct due_link *link)
 static inline struct keyed_part *part_of(const struct keyed *k, const struct keyed_entry *x)
 {
     return &k->parts[x->part];
+}
+
+// Prefetches an entry, its slab's word before it, and the parts of a short key after it.
+static inline void prefetch_entry(const struct keyed_entry *x)
+{
+    prefetch_bytes((const char *)x - sizeof(void *), sizeof(*x));
+    prefetch_bytes(x + 1, 64);
 }
 
 // Returns the memory of the cached entries.

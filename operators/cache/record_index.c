@@ -32,6 +32,22 @@ void record_index_prefetch(const struct record_index *ix, uint32_t hash)
         prefetch_line(&ix->slots[hash & (ix->cap - 1)]);
 }
 
+void record_index_prefetch_records(const struct record_index *ix, uint32_t hash)
+{
+    enum { RECORD_BYTES = 192 };
+
+    for (size_t i = hash; ix->n > 0; i++) {
+        const struct record_slot *s = &ix->slots[i & (ix->cap - 1)];
+
+        if (s->n == 0)
+            return;
+        if (s->hash == hash) {
+            prefetch_bytes(s->one, s->n == 1 ? RECORD_BYTES : sizeof *s->list);
+            return;
+        }
+    }
+}
+
 static struct block_record **items_of(struct record_slot *s)
 {
     return s->n == 1 ? &s->one : s->list->items + s->list->head;

@@ -44,6 +44,8 @@ struct record_range {
 uint32_t record_index_hash(struct bytes key);
 // Starts to load the slot of this hash into the processor's cache.
 void record_index_prefetch(const struct record_index *ix, uint32_t hash);
+// Once that slot is loaded, does the same for the key's record, or its list of records.
+void record_index_prefetch_records(const struct record_index *ix, uint32_t hash);
 // Finds the key's records from the event time `from` on.
 struct record_range record_index_find(const struct record_index *ix, struct bytes key,
                                       uint32_t hash, int64_t from);

@@ -42,6 +42,14 @@ static bool needs_rows(const struct waiting_records *w, struct block_key key, in
                                  lanes_window(&w->rows, side, from));
 }
 
+void waiting_prefetch(const struct waiting_records *w, const uint64_t *hashes, int n)
+{
+    for (int i = 0; i < n * SIDES; i++)
+        record_index_prefetch(&w->blocks.index[i % SIDES], (uint32_t)hashes[i / SIDES]);
+    for (int i = 0; i < n * SIDES; i++)
+        record_index_prefetch_records(&w->blocks.index[i % SIDES], (uint32_t)hashes[i / SIDES]);
+}
+
 int waiting_find(struct waiting_records *w, const struct value *parts, int side, int64_t from,
                  struct waiting_key *out, struct err *e)
 {

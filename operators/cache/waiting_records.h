@@ -118,6 +118,7 @@ int waiting_resume(struct waiting_records *w, const struct value *key, int64_t s
 int waiting_flush(struct waiting_records *w, struct err *e) LEAT_CHECKED;
 void waiting_committed(struct waiting_records *w);
 void waiting_aborted(struct waiting_records *w);
+void waiting_prefetch(const struct waiting_records *w, const uint64_t *hashes, int n);
 size_t waiting_held(const struct waiting_records *w);
 void waiting_shrink(struct waiting_records *w, size_t bytes);
 bool waiting_overflows(struct waiting_records *w);

@@ -29,6 +29,7 @@
 #include "operators/windows/awaited.h"
 #include "operators/windows/key_scales.h"
 #include "operators/cache/groupkey.h"
+#include "operators/cache/keyed.h"
 #include "operators/cache/pack.h"
 #include "operators/windows/window.h"
 #include "runtime/base/failpoint.h"
@@ -654,6 +655,11 @@ static int aggregate_arguments(const struct operator *o, struct operator_argumen
     return g->of_rows || o->node->n_outs[OUT_LATE] > 0 ? 0 : functions_arguments(&g->r.f, out, max);
 }
 
+static void aggregate_prefetch(struct operator *o, const uint64_t *hashes, int n)
+{
+    groups_prefetch_keys(&((struct aggregate *)o)->groups, hashes, n);
+}
+
 // --- the watermark ---
 
 static int64_t aggregate_due(struct operator *o)
@@ -739,6 +745,8 @@ const struct operator_type operator_aggregate = {
     .open = aggregate_open,
     .process = aggregate_process,
     .arguments = aggregate_arguments,
+    .hash_key = keyed_hash_key,
+    .prefetch = aggregate_prefetch,
     .row = aggregate_row,
     .watermark = aggregate_watermark,
     .horizon = aggregate_horizon,

@@ -35,6 +35,7 @@
 
 #include "operators/cache/groupkey.h"
 #include "operators/operators.h"
+#include "operators/cache/keyed.h"
 #include "operators/cache/pack.h"
 #include "operators/cache/prefetch.h"
 #include "operators/windows/window.h"
@@ -602,6 +603,8 @@ const struct operator_type operator_session = {
     .size = sizeof(struct sessions),
     .open = sessions_open,
     .process = sessions_process,
+    .hash_key = keyed_hash_key,
+    .prefetch = session_keys_prefetch,
     .watermark = sessions_watermark,
     .horizon = sessions_horizon,
     .due = sessions_due,

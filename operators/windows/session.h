@@ -108,6 +108,8 @@ int session_keys_know(struct sessions *x, struct err *e) LEAT_CHECKED;
 // are its parts as the record brought them.
 int session_key_find(struct sessions *x, const struct value *parts, struct session_key **out,
                      struct err *e) LEAT_CHECKED;
+// Implements operator_type.prefetch.
+void session_keys_prefetch(struct operator *o, const uint64_t *hashes, int n);
 // Like session_key_find, but adds a key that is not cached without reading its sessions.
 struct session_key *session_key_cached(struct sessions *x, const struct value *parts);
 // Inserts n unset entries into the key's list, at index `at`.

@@ -156,6 +156,20 @@ static struct cached *find_cached(struct sessions *x)
     return c;
 }
 
+void session_keys_prefetch(struct operator *o, const uint64_t *hashes, int n)
+{
+    const struct rowcache *cache = &((struct sessions *)o)->cache;
+
+    for (int i = 0; i < n; i++)
+        rowcache_prefetch(cache, hashes[i]);
+    for (int i = 0; i < n; i++) {
+        struct cached *c = rowcache_guess_hash(cache, hashes[i]);
+
+        if (c != NULL)
+            prefetch_bytes(session_key_of(c), SESSION_KEY_PREFETCH_BYTES);
+    }
+}
+
 int session_key_find(struct sessions *x, const struct value *parts, struct session_key **out,
                      struct err *e)
 {

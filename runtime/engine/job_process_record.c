@@ -87,20 +87,6 @@ static void check_fields(struct job *j, struct input_part *p)
                                  &p->event);
 }
 
-// Prefetches the keyed state of a later record, which a worker has decoded.
-static void prefetch_later_record(const struct input_scouted *s)
-{
-    enum { RECORDS_AHEAD = 2 };
-    const struct decoded_entry *n = s->note;
-
-    if (n == NULL || n->result.keyed == NULL || s->n_notes - s->n_taken < RECORDS_AHEAD)
-        return;
-    for (int i = 0; i < RECORDS_AHEAD; i++)
-        n = n->next;
-    if (n->kind == DECODED_EVENT && n->result.keyed != NULL)
-        n->result.keyed->type->prefetch(n->result.keyed, n->result.key_hash);
-}
-
 // Returns what a worker has made of the head, if the job can apply that now, or NULL.
 static const struct start_result *usable_result(const struct job *j, const struct input_part *p)
 {
@@ -139,8 +125,8 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
         j->run.expected = run_time_expect(j->time, node, p->slot, p->event.time);
         if (j->is_striped)
             stripes_begin_record(j->stripes);
-        else
-            prefetch_later_record(&p->scouted);
+        else if (p->scouted.note != NULL && p->scouted.note->hints != NULL)
+            key_hints_prefetch(p->scouted.note->hints);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.expected = WATERMARK_NONE;
         j->run.ahead = NULL;

@@ -62,6 +62,8 @@ struct stripe_hooks {
     bool (*reclaim)(struct operator *instance, bool is_aborted);
 };
 
+enum { PREFETCH_KEYS = 16 }; // the most hashes that `prefetch` gets at once
+
 // Returns which of n stripes has the key with this `hash_key`. Hash maps use the low bits.
 static inline int stripe_of(uint64_t hash, int n)
 {
@@ -87,12 +89,12 @@ struct operator_type {
     // Lists up to `max` expressions that process evaluates first, in their order, so that another
     // thread can do it earlier. Returns their number. Optional.
     int (*arguments)(const struct operator *o, struct operator_argument *out, int max);
-    // Hashes an event's key on a worker, which lends `scratch`. The job passes the hash to
-    // `prefetch` a few records before that event's turn, so that the key's state can be in the
-    // CPU's cache by then. This is a hint: the event may never come. Optional, but both or neither.
+    // Hashes an event's key on a worker, which lends `scratch`. The job passes the hashes of the
+    // next few events to `prefetch` together, so that the misses of the CPU's cache overlap. This
+    // is a hint: the events may never come. Optional, but both or neither, and only with `held`.
     // With `stripes`, it leaves in `scratch` the bytes that order the timers of equal time.
     uint64_t (*hash_key)(const struct value *key, struct buf *scratch);
-    void (*prefetch)(struct operator *o, uint64_t hash);
+    void (*prefetch)(struct operator *o, const uint64_t *hashes, int n);
     // A record of a changelog source has gone all its ways: what has reached this operator in the
     // meantime is what that row stands for here now. Rows may be written. Only of nodes that follow
     // rows (plan_node.follows).

@@ -237,6 +237,7 @@ void decode_ahead_offer(struct input_prefetch *l, size_t budget)
     int64_t needed = (int64_t)(l->data.n * atomic_load(&s->growth)) / 4 * 5;
     int64_t left = (int64_t)budget - (int64_t)(s->bytes + l->data.n);
 
+    l->hinted = stateless_start_large_routes(s->starts[l->source]);
     l->batches = buf_bytes(&l->data);
     l->room = (size_t)max_i64(min_i64(min_i64(needed, left), ROOM_MAX), ROOM_MIN);
     s->bytes += l->batches.n + l->room;

@@ -68,6 +68,7 @@ struct decoded_entry {
             struct batch_record record;
             struct value time; // the value of the source's `time` expression
             struct start_result result;
+            struct key_hints *hints; // for this record and the next few; in most entries NULL
             int64_t event_time;
             const struct event *event; // NULL if the worker has kept only the result
         };
@@ -96,6 +97,7 @@ struct input_prefetch {
     int64_t from, next; // the offset that was fetched from, and the next offset to fetch
     size_t room;        // the byte limit for decoded entries; decoding stops there
     bool needs_events;  // the job would have to decode most events again
+    uint64_t hinted;    // the routes of the stateless start for which the job wants key_hints
     atomic_bool stop;
 
     // Padding against false sharing: the worker writes the fields below.

@@ -10,7 +10,7 @@
 #include "runtime/schema/debezium/debezium.h"
 
 enum {
-    PUBLISH_EVERY = 16, // decoded entries become visible to the job in groups of this size
+    PUBLISH_EVERY = PREFETCH_KEYS, // decoded entries become visible to the job in groups of this size
     HANDOVER_STREAK = 16,
 };
 
@@ -18,6 +18,7 @@ struct walk {
     struct decode_ahead_source *source;
     struct input_prefetch *prefetch;
     const struct decoded_entry **link; // the `next` pointer of the last entry in the list
+    struct key_hints **hints; // the list of the unpublished group, or NULL before its first event
     size_t n_entries;
     size_t covered; // the bytes of the batches that are decoded
     int64_t near;   // the event time of the last record
@@ -30,8 +31,9 @@ static struct decoded_entry *entry_new(struct walk *w)
     return arena_alloc(&w->prefetch->arena, sizeof(struct decoded_entry));
 }
 
-static void publish(const struct walk *w)
+static void publish(struct walk *w)
 {
+    w->hints = NULL;
     atomic_store_explicit(&w->prefetch->n_entries, w->n_entries, memory_order_release);
 }
 
@@ -104,6 +106,16 @@ void decode_ahead_cache_records(const struct batch_iter *it, const struct batch_
         __builtin_prefetch(it->rest.p + at);
 }
 
+static void add_hints(struct walk *w, struct decoded_entry *n)
+{
+    n->hints = NULL;
+    if (n->kind != DECODED_EVENT || w->prefetch->hinted == 0)
+        return;
+    if (w->hints == NULL)
+        w->hints = &n->hints;
+    start_worker_add_hints(w->source->start, w->prefetch->hinted, w->hints);
+}
+
 // Decodes one batch. Returns false after an error, at the memory limit, or when cancelled.
 static bool walk_batch(struct walk *w, struct bytes batch)
 {
@@ -124,6 +136,7 @@ static bool walk_batch(struct walk *w, struct bytes batch)
             return false;
         decode_ahead_cache_records(&it, &n->record);
         n->kind = w->source->decodes && decode(w, n) ? DECODED_EVENT : DECODED_RECORD;
+        add_hints(w, n);
         more = entry_add(w, n);
     }
     w->covered +=

@@ -15,6 +15,7 @@
 #include "runtime/plan/effects/effects.h"
 
 enum { START_ROUTES_MAX = 64, START_ARGUMENTS_MAX = 32 };
+enum { LARGE_STATE_BYTES = LEAT_TESTING ? 1 : 512 << 10 }; // less stays in the CPU's cache anyway
 
 // A route that leaves the source or an operator of the start. Routes are numbered depth first.
 struct start_route {
@@ -302,10 +303,6 @@ static void start_hand_over(struct start_worker *w, int route, struct event *ev)
     x->effect.n_values = n;
     x->event = *ev;
     w->result.has_handover = true;
-    if (to->type->hash_key != NULL) {
-        w->result.keyed = to->op;
-        w->result.key_hash = to->type->hash_key(&ev->key, &w->encoded);
-    }
 }
 
 static void start_deliver(struct start_worker *w, int route, struct event *ev)
@@ -372,7 +369,48 @@ struct start_result start_worker_run(struct start_worker *w, struct event *ev, s
     return w->result;
 }
 
+void start_worker_add_hints(struct start_worker *w, uint64_t routes, struct key_hints **first)
+{
+    for (struct start_effect *x = w->result.first; x != NULL; x = x->next) {
+        const struct start_route *to = &w->start->routes[x->route];
+        struct key_hints **at = first;
+
+        if (x->n_values < 0 || (routes >> x->route & 1) == 0)
+            continue;
+        while (*at != NULL && (*at)->op != to->op)
+            at = &(*at)->next;
+        if (*at == NULL) {
+            *at = arena_alloc(w->kept, sizeof **at);
+            **at = (struct key_hints){.op = to->op};
+        }
+        if ((*at)->n < PREFETCH_KEYS)
+            (*at)->hashes[(*at)->n++] = to->type->hash_key(
+                &container_of(x, struct start_handover, effect)->event.key, &w->encoded);
+    }
+}
+
 // --- on the job's thread ---
+
+// While an operator runs in stripes, its type has no `prefetch`.
+uint64_t stateless_start_large_routes(const struct stateless_start *s)
+{
+    uint64_t routes = 0;
+
+    for (size_t i = 0; s != NULL && i < s->n; i++) {
+        struct operator *o = s->routes[i].op;
+
+        if (o->type->prefetch != NULL && o->type->held(o) >= LARGE_STATE_BYTES)
+            routes |= UINT64_C(1) << i;
+    }
+    return routes;
+}
+
+void key_hints_prefetch(const struct key_hints *first)
+{
+    for (const struct key_hints *h = first; h != NULL; h = h->next)
+        if (h->op->type->prefetch != NULL)
+            h->op->type->prefetch(h->op, h->hashes, h->n);
+}
 
 bool run_reads_source_events(const struct run *r)
 {

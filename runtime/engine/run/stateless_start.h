@@ -38,11 +38,17 @@ struct start_result {
     const struct stateless_start *start; // NULL: there is no result
     uint64_t routes;                     // a bit for each route whose operator the worker has run
     struct start_effect *first;
-    struct operator *keyed; // the job's operator of the last handover that has `hash_key`, or NULL
-    uint64_t key_hash;
     uint32_t rows_version; // the version of the cache from which it has read rows; 0: none
     bool has_locks;        // a tracer would note a key inside the start (run_trace.c)
     bool has_handover;     // so the result also points into the arena of the event's view
+};
+
+// The hashes of the keys that the next few records hand over on one route.
+struct key_hints {
+    struct key_hints *next; // those of another route, or NULL
+    struct operator *op;    // the job's own operator
+    int n;
+    uint64_t hashes[PREFETCH_KEYS];
 };
 
 // The values of an operator's arguments that it has not asked for yet.
@@ -66,12 +72,18 @@ bool run_reads_source_events(const struct run *r);
 bool start_result_is_usable(const struct run *r, const struct start_result *x);
 // Has the effects of passing the record to the readers of its source. Call it once at most.
 int start_result_apply(struct run *r, const struct start_result *x, struct err *e) LEAT_CHECKED;
+// Returns a bit for each route whose operator has so much state that prefetching it pays.
+uint64_t stateless_start_large_routes(const struct stateless_start *s); // accepts NULL
+// Prefetches the state of a list of hints.
+void key_hints_prefetch(const struct key_hints *first);
 
 // --- on a worker ---
 
 // Runs a record through the start. Operators use the arena of the event's view, and the list of
 // effects is in `kept`.
 struct start_result start_worker_run(struct start_worker *w, struct event *ev, struct arena *kept);
+// Adds the keys that the last record has handed over on these routes to a list of hints in `kept`.
+void start_worker_add_hints(struct start_worker *w, uint64_t routes, struct key_hints **first);
 // These stand in for operator_emit, fn_call and outputs_add in the worker's run.
 void start_worker_emit(struct start_worker *w, enum plan_port port, struct event *ev);
 int start_worker_call(struct start_worker *w, const struct fn *f, struct fn_call *c) LEAT_CHECKED;

@@ -9,12 +9,11 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/minmax.h"
 #include "runtime/record/fieldplan.h"
 
 enum {
     PARTS_PER_TASK = 64, // then the task leaves its worker to other jobs
-    INPUTS_AHEAD = 3,    // the distance at which the state of a key is prefetched
-    CLOCK_EVERY_INPUTS = 16,
     PART_MS_MAX = 1000, // about a hundred times what a whole batch is sized for
 };
 
@@ -177,30 +176,22 @@ static int fire_before(struct stripe_runner *w, uint32_t place, struct err *e)
     return rc;
 }
 
-// Prefetches an input's state, and returns the next input.
-static struct stripe_input *look_ahead(struct stripe_runner *w, struct stripe_input *x)
-{
-    if (x == NULL)
-        return NULL;
-    stripe_prefetch_after(x, false);
-    w->of->type->prefetch(w->op, x->hash);
-    return x->next;
-}
-
 // Fails if records have become far slower than those by which the batch was sized. The step cannot
 // end before the ring is empty, and that would delay commits and a stop by minutes.
 static int run_inputs(struct stripe_runner *w, struct err *e)
 {
-    struct stripe_input *ahead = w->part->inputs;
+    const struct stripe_part *p = w->part;
     int64_t until = clock_mono_ms(clock_system()) + PART_MS_MAX;
     int rc = 0, n = 0;
 
-    for (int i = 0; i < INPUTS_AHEAD; i++)
-        ahead = look_ahead(w, ahead);
-    for (struct stripe_input *x = w->part->inputs; x != NULL && rc == 0; x = x->next) {
-        if (++n % CLOCK_EVERY_INPUTS == 0 && clock_mono_ms(clock_system()) > until)
-            return LEAT_EBUDGET;
-        ahead = look_ahead(w, ahead);
+    for (struct stripe_input *x = p->inputs; x != NULL && rc == 0; x = x->next, n++) {
+        if (n % PREFETCH_KEYS == 0) {
+            if (clock_mono_ms(clock_system()) > until)
+                return LEAT_EBUDGET;
+            w->of->type->prefetch(w->op, p->hashes + n,
+                                  (int)min_i64((int64_t)p->n_inputs - n, PREFETCH_KEYS));
+        }
+        stripe_prefetch_after(x, false);
         if ((rc = fire_before(w, x->place, e)) != 0)
             break;
         w->input = x;

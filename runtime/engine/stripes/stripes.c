@@ -72,7 +72,7 @@ static int proxy_process(struct operator *o, struct event *ev, int input, struct
 
     stripe_prefetch_after(x, true);
     x->next = NULL;
-    x->hash = hash;
+    ARRAY_PUSH(part->hashes, part->n_inputs, part->cap_hashes, hash);
     x->place = (uint32_t)b->n_places - 1;
     x->number = b->n_inputs++;
     stripe_copy_event(&x->event, ev, &part->input_memory);
@@ -120,6 +120,7 @@ static void begin_batch(struct stripes *s)
         arena_reset(&p->input_memory);
         arena_reset(&p->result_memory);
         p->inputs = NULL;
+        p->n_inputs = 0;
         p->last_input = &p->inputs;
         p->results = NULL;
     }
@@ -505,6 +506,7 @@ void stripes_trim(struct stripes *s)
         for (int i = 0; i < s->n_stripes; i++) {
             arena_deinit(&b->parts[i].input_memory);
             arena_deinit(&b->parts[i].result_memory);
+            heap_free(b->parts[i].hashes);
         }
         heap_free(b->places);
     }

@@ -16,7 +16,6 @@ enum { STRIPE_RUNNERS_MAX = STRIPES_MAX / 2, STRIPE_FNS_MAX = 4 };
 // An event for a stripe. One record can lead to several, or to none.
 struct stripe_input {
     struct stripe_input *next;
-    uint64_t hash;
     uint32_t place, number; // its record in the batch, and its number among the batch's inputs
     struct event event;
 };
@@ -42,6 +41,8 @@ struct stripe_result {
 struct stripe_part {
     struct arena input_memory; // the job writes these fields before it seals the batch
     struct stripe_input *inputs, **last_input;
+    uint64_t *hashes; // of the inputs' keys
+    size_t n_inputs, cap_hashes;
     char padding[64];           // against false sharing
     struct arena result_memory; // the stripe's runner writes these
     struct stripe_result *results;
