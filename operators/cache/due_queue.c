@@ -10,6 +10,8 @@
 
 // The most slots that an insertion moves.
 #define SHIFT_MAX 8
+// The items of a smaller heap are mostly in the CPU's cache.
+#define LARGE_HEAP 4096
 
 void due_queue_clear(struct due_queue *s)
 {
@@ -99,14 +101,25 @@ static void dequeue(struct due_queue *s, struct queue_link *link)
         prefetch_next(s);
 }
 
+// Prefetches the children of the heap's first item, since one of them is due after it.
+static void prefetch_heap(const struct due_queue *s)
+{
+    for (size_t i = 1; i <= DUE_HEAP_CHILDREN && i < s->heap.n; i++)
+        s->prefetch(container_of(s->heap.slots[i].link, struct queue_link, heap), false);
+}
+
 void due_queue_set(struct due_queue *s, struct queue_link *link, int64_t at)
 {
+    bool was_first = dueheap_first(&s->heap) == &link->heap;
+
     if (link->queued != 0)
         dequeue(s, link);
     if (at == DUE_NEVER || (s->with_fifo && try_enqueue(s, (struct queue_slot){at, link})))
         dueheap_remove(&s->heap, &link->heap);
     else
         dueheap_set(&s->heap, &link->heap, at);
+    if (was_first && s->heap.n >= LARGE_HEAP)
+        prefetch_heap(s);
 }
 
 bool due_queue_is_cheap(const struct due_queue *s, int64_t at)

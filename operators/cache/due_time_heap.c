@@ -3,12 +3,9 @@
 
 #include "runtime/base/array.h"
 
-// Each level that an item passes writes to another item, which is rarely in the CPU's cache.
-enum { CHILDREN = 4 };
-
 static inline size_t parent_of(size_t i)
 {
-    return (i - 1) / CHILDREN;
+    return (i - 1) / DUE_HEAP_CHILDREN;
 }
 
 static inline bool is_before(const struct dueheap *h, struct due_slot a, struct due_slot b)
@@ -21,7 +18,7 @@ static bool slot_is_valid(const struct dueheap *h, size_t i)
 {
     const struct due_slot *s = h->slots;
 
-    for (size_t child = CHILDREN * i + 1; child < h->n && parent_of(child) == i; child++)
+    for (size_t child = DUE_HEAP_CHILDREN * i + 1; child < h->n && parent_of(child) == i; child++)
         if (s[i].at > s[child].at)
             return false;
     return i < h->n && s[i].link->place == i + 1 && (i == 0 || s[parent_of(i)].at <= s[i].at);
@@ -36,7 +33,8 @@ static void put(struct dueheap *h, size_t i, struct due_slot s)
 // Returns the child of slot i that is due first; h->n or more if it has no child.
 static inline size_t first_child(const struct dueheap *h, size_t i)
 {
-    size_t first = CHILDREN * i + 1, end = first + CHILDREN < h->n ? first + CHILDREN : h->n;
+    size_t first = DUE_HEAP_CHILDREN * i + 1,
+           end = first + DUE_HEAP_CHILDREN < h->n ? first + DUE_HEAP_CHILDREN : h->n;
 
     for (size_t child = first + 1; child < end; child++)
         first = is_before(h, h->slots[child], h->slots[first]) ? child : first;

@@ -13,6 +13,8 @@
 #include <stdint.h>
 
 #define DUE_NEVER INT64_MAX
+// Each level that an item passes writes to another item, which is rarely in the CPU's cache.
+#define DUE_HEAP_CHILDREN 4
 
 // The heap link embedded in each item. The owner finds the item with container_of.
 struct due_link {

@@ -10,7 +10,8 @@
 #include "runtime/schema/debezium/debezium.h"
 
 enum {
-    PUBLISH_EVERY = PREFETCH_KEYS, // decoded entries become visible to the job in groups of this size
+    PUBLISH_EVERY =
+        PREFETCH_KEYS, // decoded entries become visible to the job in groups of this size
     HANDOVER_STREAK = 16,
 };
 

@@ -16,6 +16,8 @@ enum {
     FAILURE_FACTOR_MAX = 32,   // a job that keeps failing wastes one part in this many
     BALANCE_NS_MAX = 30000000, // the most gain that is remembered, and the most loss that is borne
     STARVED_PAUSE_NS = 2000000000, // the work on one thread after such a loss
+    LEAP_MS_MIN = 60000,
+    LEAP_BATCHES = 16,
     BATCH_RECORDS_FIRST = 8,
     BATCH_RECORDS_MAX = 2048,
     BATCH_NS_MAX = 10000000, // the ring delays the end of a step by a few times this
@@ -127,6 +129,13 @@ int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes)
     n = min_i64(n, last->records * BATCH_NS_MAX / (last->ns + 1));
     n = min_i64(n, last->records * bytes / (last->bytes + 1));
     return max_i64(n, 1);
+}
+
+bool stripe_time_leaps(const struct stripe_cost *last, int64_t newest, int64_t time)
+{
+    uint64_t leap_ms = time > newest ? (uint64_t)time - (uint64_t)newest : 0;
+
+    return leap_ms > LEAP_MS_MIN && leap_ms / LEAP_BATCHES > last->span_ms;
 }
 
 // --- the ring ---

@@ -14,7 +14,7 @@
 
 enum {
     PARTS_PER_TASK = 64, // then the task leaves its worker to other jobs
-    PART_MS_MAX = 1000, // about a hundred times what a whole batch is sized for
+    PART_MS_MAX = 1000,  // about a hundred times what a whole batch is sized for
 };
 
 // --- copies of events ---

@@ -132,7 +132,10 @@ static void begin_batch(struct stripes *s)
 static int rejoin_batch(struct stripes *s, const struct stripe_batch *b, struct err *e)
 {
     struct run *r = s->op->run;
-    struct stripe_cost cost = {.records = (int64_t)b->n_places, .bytes = b->input_bytes};
+    struct stripe_cost cost = {.records = (int64_t)b->n_places,
+                               .bytes = b->input_bytes,
+                               .span_ms = (uint64_t)b->places[b->n_places].watermark -
+                                          (uint64_t)b->first_watermark};
     int64_t room = run_room(r);
     int rc = stripes_rejoin(s, b, e);
 
@@ -378,8 +381,9 @@ int stripes_close(struct stripes *s, int rc, struct err *e)
 static bool takes_record(struct stripes *s, const struct input_part *p)
 {
     const struct job *j = s->job;
+    int64_t newest = source_watermark(s)->parts[p->slot].newest;
 
-    return p->class == 0 &&
+    return p->class == 0 && !stripe_time_leaps(&s->cost, newest, p->event.time) &&
            takes_event(s, p->event.time,
                        run_time_expect(j->time, j->in.sources[0].node, p->slot, p->event.time));
 }

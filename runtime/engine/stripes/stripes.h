@@ -18,9 +18,9 @@
 //   state    event                                       action                       next
 //   CLOSED   a record, and stripes_may_open holds        lend the operator's state    OPEN
 //   OPEN     a record                                    add it; seal a full batch    OPEN
-//   OPEN     a record that may be late or is invalid;    rejoin all batches, and      CLOSED
-//            memory is short; the step's records end;    reclaim the state
-//            the workers get too little CPU time
+//   OPEN     a record that may be late, is invalid or    rejoin all batches, and      CLOSED
+//            leaps in time; memory is short; the step's  reclaim the state
+//            records end; workers get too little CPU
 //   OPEN     any error; a stripe or the step is full     stop the stripes             FAILED
 //   FAILED   the step is aborted                         back off, past its records   CLOSED
 //
@@ -74,6 +74,7 @@ bool stripes_may_open(const struct stripe_facts *f);
 // What a batch has cost. The times are CPU time.
 struct stripe_cost {
     int64_t records, bytes;
+    uint64_t span_ms;    // how far it has moved the watermark
     int64_t ns, pool_ns; // that of all its parts, and of those that workers have run
 };
 
@@ -96,6 +97,9 @@ void stripe_backoff_rejoined(struct stripe_backoff *b, const struct stripe_cost 
 
 // Returns the number of records for a batch that may take `bytes`, given the last one's cost.
 int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes);
+// Tests whether a record is so far ahead of its partition's `newest` time that it may fire the
+// timers of many batches at once. One thread can pause among those, whereas a stripe would fail.
+bool stripe_time_leaps(const struct stripe_cost *last, int64_t newest, int64_t time);
 
 // Batches are numbered from 0, and rejoined <= next[i] <= sealed <= rejoined + STRIPE_RING.
 struct stripe_schedule {

@@ -86,6 +86,18 @@ static void test_stripes_close_if_the_job_waits_longer_than_workers_work(void **
     assert_true(b.left > 100 * c.records);
 }
 
+static void test_a_leap_in_time_is_measured_in_batches(void **state)
+{
+    const struct stripe_cost dense = {.span_ms = 0}, sparse = {.span_ms = 3600000};
+
+    (void)state;
+    assert_false(stripe_time_leaps(&dense, 1000, 2000));
+    assert_true(stripe_time_leaps(&dense, 1000, 3600000));
+    assert_false(stripe_time_leaps(&dense, 3600000, 1000));
+    assert_false(stripe_time_leaps(&sparse, 1000, 3600000));
+    assert_true(stripe_time_leaps(&sparse, INT64_MIN, INT64_MAX));
+}
+
 int suite_engine_stripes(void)
 {
     const struct CMUnitTest tests[] = {
@@ -94,6 +106,7 @@ int suite_engine_stripes(void)
         cmocka_unit_test(test_a_job_that_keeps_failing_wastes_little),
         cmocka_unit_test(test_frequent_late_records_keep_stripes_closed),
         cmocka_unit_test(test_stripes_close_if_the_job_waits_longer_than_workers_work),
+        cmocka_unit_test(test_a_leap_in_time_is_measured_in_batches),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
