@@ -253,7 +253,8 @@ static struct stripe_facts find_facts(struct stripes *s)
         .room = run_room(r)};
 }
 
-// Adds runners while their Lua states fit half of the room for state. Returns false if the pool has none.
+// Adds runners while their Lua states fit half of the room for state. Returns false if the pool has
+// none.
 static bool equip_runners(struct stripes *s, int64_t room)
 {
     int64_t budget = is_forced(s) ? INT64_MAX : room / 2 - s->copy_limits;
