@@ -5,6 +5,7 @@
 
 #include "runtime/base/minmax.h"
 #include "runtime/engine/pipeline/pipeline.h"
+#include "runtime/engine/input/watermark.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -17,7 +18,7 @@ enum {
     BALANCE_NS_MAX = 30000000, // the most gain that is remembered, and the most loss that is borne
     STARVED_PAUSE_NS = 2000000000, // the work on one thread after such a loss
     LEAP_MS_MIN = 60000,
-    LEAP_BATCHES = 16,
+    LEAP_RECORDS = 32768, // a leap goes further than so many records do on average
     BATCH_RECORDS_FIRST = 8,
     BATCH_RECORDS_MAX = 2048,
     BATCH_NS_MAX = 10000000, // the ring delays the end of a step by a few times this
@@ -131,11 +132,16 @@ int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes)
     return max_i64(n, 1);
 }
 
-bool stripe_time_leaps(const struct stripe_cost *last, int64_t newest, int64_t time)
+// A leap counts only up to the limit, so that the other partitions' leaps are recognised too.
+bool stripe_pace_leaps(struct stripe_pace *p, int64_t newest, int64_t time)
 {
-    uint64_t leap_ms = time > newest ? (uint64_t)time - (uint64_t)newest : 0;
+    uint64_t ms = newest != WATERMARK_NONE && time > newest ? (uint64_t)time - (uint64_t)newest : 0;
+    uint64_t limit = ms > LEAP_MS_MIN ? LEAP_MS_MIN + p->ms / (p->records + 1) * LEAP_RECORDS : ms;
 
-    return leap_ms > LEAP_MS_MIN && leap_ms / LEAP_BATCHES > last->span_ms;
+    p->ms += ms < limit ? ms : limit;
+    if (++p->records == 2 * LEAP_RECORDS)
+        *p = (struct stripe_pace){p->records / 2, p->ms / 2};
+    return ms > limit;
 }
 
 // --- the ring ---

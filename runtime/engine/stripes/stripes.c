@@ -132,10 +132,7 @@ static void begin_batch(struct stripes *s)
 static int rejoin_batch(struct stripes *s, const struct stripe_batch *b, struct err *e)
 {
     struct run *r = s->op->run;
-    struct stripe_cost cost = {.records = (int64_t)b->n_places,
-                               .bytes = b->input_bytes,
-                               .span_ms = (uint64_t)b->places[b->n_places].watermark -
-                                          (uint64_t)b->first_watermark};
+    struct stripe_cost cost = {.records = (int64_t)b->n_places, .bytes = b->input_bytes};
     int64_t room = run_room(r);
     int rc = stripes_rejoin(s, b, e);
 
@@ -384,7 +381,7 @@ static bool takes_record(struct stripes *s, const struct input_part *p)
     const struct job *j = s->job;
     int64_t newest = source_watermark(s)->parts[p->slot].newest;
 
-    return p->class == 0 && !stripe_time_leaps(&s->cost, newest, p->event.time) &&
+    return p->class == 0 && !stripe_pace_leaps(&s->pace, newest, p->event.time) &&
            takes_event(s, p->event.time,
                        run_time_expect(j->time, j->in.sources[0].node, p->slot, p->event.time));
 }

@@ -74,7 +74,6 @@ bool stripes_may_open(const struct stripe_facts *f);
 // What a batch has cost. The times are CPU time.
 struct stripe_cost {
     int64_t records, bytes;
-    uint64_t span_ms;    // how far it has moved the watermark
     int64_t ns, pool_ns; // that of all its parts, and of those that workers have run
 };
 
@@ -97,9 +96,15 @@ void stripe_backoff_rejoined(struct stripe_backoff *b, const struct stripe_cost 
 
 // Returns the number of records for a batch that may take `bytes`, given the last one's cost.
 int64_t stripe_batch_records(const struct stripe_cost *last, int64_t bytes);
-// Tests whether a record is so far ahead of its partition's `newest` time that it may fire the
-// timers of many batches at once. One thread can pause among those, whereas a stripe would fail.
-bool stripe_time_leaps(const struct stripe_cost *last, int64_t newest, int64_t time);
+
+// How far recent records have advanced the event time of their partitions, in all.
+struct stripe_pace {
+    uint64_t records, ms;
+};
+
+// Notes a record, and tests whether it is so far ahead of its partition's `newest` time that it may
+// fire the timers of many batches. One thread can pause among those, whereas a stripe would fail.
+bool stripe_pace_leaps(struct stripe_pace *p, int64_t newest, int64_t time);
 
 // Batches are numbered from 0, and rejoined <= next[i] <= sealed <= rejoined + STRIPE_RING.
 struct stripe_schedule {

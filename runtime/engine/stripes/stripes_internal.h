@@ -119,6 +119,7 @@ struct stripes {
     int64_t copy_limits; // the most memory that the runners' Lua states may use
     size_t held_bytes;   // the operator's memory when the last batch was sealed
     struct stripe_backoff backoff;
+    struct stripe_pace pace;
     struct stripe_cost cost;   // that of the last full batch
     int64_t waited_ns;         // since the last rejoin
     int64_t batch_records;     // the size of the open batch

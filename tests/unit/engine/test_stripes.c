@@ -86,16 +86,26 @@ static void test_stripes_close_if_the_job_waits_longer_than_workers_work(void **
     assert_true(b.left > 100 * c.records);
 }
 
-static void test_a_leap_in_time_is_measured_in_batches(void **state)
+static int count_leaps(struct stripe_pace *p, int records, int64_t gap_ms)
 {
-    const struct stripe_cost dense = {.span_ms = 0}, sparse = {.span_ms = 3600000};
+    int leaps = 0;
+
+    for (int i = 0; i < records; i++)
+        leaps += stripe_pace_leaps(p, 1000, 1000 + gap_ms);
+    return leaps;
+}
+
+static void test_a_leap_is_far_beyond_the_usual_pace(void **state)
+{
+    enum { HOUR_MS = 3600000 };
+    struct stripe_pace dense = {0}, sparse = {0};
 
     (void)state;
-    assert_false(stripe_time_leaps(&dense, 1000, 2000));
-    assert_true(stripe_time_leaps(&dense, 1000, 3600000));
-    assert_false(stripe_time_leaps(&dense, 3600000, 1000));
-    assert_false(stripe_time_leaps(&sparse, 1000, 3600000));
-    assert_true(stripe_time_leaps(&sparse, INT64_MIN, INT64_MAX));
+    assert_false(stripe_pace_leaps(&dense, INT64_MIN, HOUR_MS)); // a partition's first record
+    assert_int_equal(count_leaps(&dense, 100000, 1), 0);
+    assert_int_equal(count_leaps(&dense, 1, -HOUR_MS), 0);
+    assert_int_equal(count_leaps(&dense, 4, HOUR_MS), 4); // one for each partition
+    assert_int_equal(count_leaps(&sparse, 100000, HOUR_MS), 1);
 }
 
 int suite_engine_stripes(void)
@@ -106,7 +116,7 @@ int suite_engine_stripes(void)
         cmocka_unit_test(test_a_job_that_keeps_failing_wastes_little),
         cmocka_unit_test(test_frequent_late_records_keep_stripes_closed),
         cmocka_unit_test(test_stripes_close_if_the_job_waits_longer_than_workers_work),
-        cmocka_unit_test(test_a_leap_in_time_is_measured_in_batches),
+        cmocka_unit_test(test_a_leap_is_far_beyond_the_usual_pace),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@
 
 #define ITEMS 200
 #define ITEM_BYTES 100
-#define HEAP_ITEMS 7    // a full binary heap of three levels
+#define HEAP_ITEMS 7    // three levels
 #define HEAP_CASES 2187 // 3^HEAP_ITEMS: all ways to give each item one of three times
 #define ABSENT (-1)
 
@@ -173,12 +173,12 @@ static void given_heap(struct dueheap *h, struct item *items, int times)
 }
 
 // Empties the heap, which must give exactly the items that are not ABSENT, by time and then by id.
-static void expect_in_order(struct dueheap *h, struct item *items)
+static void expect_in_order(struct dueheap *h, struct item *items, int n)
 {
-    for (int i = 0; i < HEAP_ITEMS; i++)
+    for (int i = 0; i < n; i++)
         assert_int_equal(dueheap_has(&items[i].due), items[i].at != ABSENT);
     for (int64_t at = 0; at < 3; at++)
-        for (int i = 0; i < HEAP_ITEMS; i++) {
+        for (int i = 0; i < n; i++) {
             if (items[i].at != at)
                 continue;
             assert_ptr_equal(dueheap_first(h), &items[i].due);
@@ -206,8 +206,35 @@ static void test_move_and_remove(void **state)
                 dueheap_remove(&h, &x->due);
             else
                 dueheap_set(&h, &x->due, at);
-            expect_in_order(&h, items);
+            expect_in_order(&h, items, HEAP_ITEMS);
         }
+    dueheap_clear(&h);
+}
+
+// The last item of a deeper heap may have to rise after it has filled a hole in another subtree.
+static void test_random_changes_of_a_deep_heap(void **state)
+{
+    struct dueheap h = {.is_before = is_before};
+    uint64_t seed = 1;
+
+    (void)state;
+    for (int round = 0; round < 100; round++) {
+        struct item items[ITEMS];
+
+        for (int i = 0; i < ITEMS; i++)
+            items[i] = (struct item){.id = (uint8_t)i, .at = ABSENT};
+        for (int change = 0; change < 4 * ITEMS; change++) {
+            uint64_t bits = bytes_hash(BYTES_LIT("heap"), seed++);
+            struct item *x = &items[(bits >> 2) % ITEMS];
+
+            x->at = (int64_t)(bits % 4) + ABSENT;
+            if (x->at == ABSENT)
+                dueheap_remove(&h, &x->due);
+            else
+                dueheap_set(&h, &x->due, x->at);
+        }
+        expect_in_order(&h, items, ITEMS);
+    }
     dueheap_clear(&h);
 }
 
@@ -225,7 +252,7 @@ static void test_remove_after(void **state)
             dueheap_remove_after(&h, at);
             for (int i = 0; i < HEAP_ITEMS; i++)
                 items[i].at = items[i].at > at ? ABSENT : items[i].at;
-            expect_in_order(&h, items);
+            expect_in_order(&h, items, HEAP_ITEMS);
         }
     dueheap_clear(&h);
 }
@@ -244,7 +271,7 @@ static void test_heap_clear(void **state)
         dueheap_remove(&h, &items[i].due);
         dueheap_set(&h, &items[i].due, 0);
     }
-    expect_in_order(&h, items);
+    expect_in_order(&h, items, HEAP_ITEMS);
     dueheap_clear(&h);
 }
 
@@ -256,6 +283,7 @@ int suite_operators_cache(void)
         cmocka_unit_test(test_used_entries_stay),
         cmocka_unit_test(test_clear),
         cmocka_unit_test(test_move_and_remove),
+        cmocka_unit_test(test_random_changes_of_a_deep_heap),
         cmocka_unit_test(test_remove_after),
         cmocka_unit_test(test_heap_clear),
         cmocka_unit_test(test_a_workers_hash_finds_the_entry),
