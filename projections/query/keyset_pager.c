@@ -546,8 +546,11 @@ static int set_cursor(struct pager *p, struct err *e)
     if (rc == 1)
         return err_set(e, LEAT_EKEY,
                        "two rows of query %s are equal in page = \"%s\", so the next page would "
-                       "skip one: add a column that is unique, such as the primary key",
-                       q->name, q->page);
+                       "skip one: add a column that is unique, such as the primary key%s",
+                       q->name, q->page,
+                       q->merge != NULL ? ". If they are parts of one group from several shards, "
+                                          "add them up in `merge` instead"
+                                        : "");
     if (p->last_key.n > KEY_BYTES_MAX)
         return err_set(e, LEAT_EKEY,
                        "a row of query %s has %zu bytes in page = \"%s\", and a cursor holds %d: "

@@ -107,6 +107,7 @@ struct search {
     const struct ddl *ddl;
     struct arena arena;
     const char *warning;
+    bool was_reported; // release 0.3.0 gave the warning too
 };
 
 // Examines the writers of `x` if it is a column, and `y` is the query's key parameter.
@@ -120,14 +121,15 @@ static void check_equality(struct search *s, const struct sql_expr *x, const str
         return;
     const struct plan_table *t = &p->tables[column.table];
 
-    // Other cases would fail --strict for jobs that have passed it.
-    if (x->from->kind == FROM_TABLE && t->by_key && t->aggregate < 0)
+    bool is_direct = x->from->kind == FROM_TABLE && t->by_key && t->aggregate < 0;
+
+    if (is_direct)
         c = plan_column_writes(p, column.table, column.name, column.is_whole_key);
-    else if ((column.is_in_view || plan_table_is_by_partition(p, t)) &&
-             has_other_field(uses_of(p, column)))
+    else if (has_other_field(uses_of(p, column)))
         c = uses_of(p, column);
     if (c.node == NULL || bytes_is_null(c.field))
         return;
+    s->was_reported |= is_direct;
     s->warning = arena_printf(&s->arena,
                               "it asks only the shard of :%s, but %s. Fill the column from that "
                               "key, or replace `shard` by `merge`",
@@ -172,7 +174,8 @@ void routed_columns_warn(const struct sql_request *q, const struct plan *p,
             &(struct sql_visitor){.from = is_not_view, .select = visit_select, .ctx = &s}, select);
     if (s.warning != NULL)
         warn_at(CODE("query-wrong-shard"), warnings, p->file, s.query->line,
-                "query %s may miss rows: %s", s.query->name, s.warning);
+                "query %s may miss rows: %s", s.query->name, s.warning)
+            ->strict_from = s.was_reported ? 0 : 5;
     arena_deinit(&s.arena);
 }
 

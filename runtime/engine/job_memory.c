@@ -9,6 +9,7 @@
 #include "runtime/base/memory_budget.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/random.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
@@ -204,6 +205,11 @@ int job_memory_fit(struct job *j, struct err *e)
         renew_as_lagging(j);
         pthread_mutex_unlock(&large_load_lock);
         m->is_first_slice = true;
+        if (m->spilling != NULL)
+            trace_job(TRACE_INFO, plan_instance(j->plan),
+                      "the state of line %d does not fit into the job's memory, and is rewritten "
+                      "for use from disk before the next record",
+                      m->spilling->node->line);
         return 1;
     }
     renew_as_lagging(j);

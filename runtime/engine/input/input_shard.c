@@ -35,9 +35,10 @@ int input_check_partition_count(const struct input_source *s, int32_t n_partitio
         return 0;
     return err_set(e, LEAT_ESTOPPED,
                    "input %s has %lld partition%s, which is not a multiple of the job's %d shards, "
-                   "so a key's shard is not defined. Give the topic %d partitions and reload the "
-                   "job, or use a new job name with another number of shards",
-                   s->plan->topic, COUNTED(n_partitions), shards,
+                   "so a key's shard is not defined. Use a new job name with a number of shards "
+                   "that divides %d. Only if no record was written with that many partitions, you "
+                   "can give the topic %d and reload the job",
+                   s->plan->topic, COUNTED(n_partitions), shards, n_partitions,
                    (n_partitions / shards + 1) * shards);
 }
 

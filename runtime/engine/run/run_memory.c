@@ -31,11 +31,13 @@ int64_t run_state_room(const struct run *r)
 {
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
+    size_t allowed = r->memory.step + r->memory.lent; // SIZE_MAX stands for no limit
 
     buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
-    return (int64_t)(r->memory.step + r->memory.lent) - (int64_t)(run_held(r) + buffered);
+    return (int64_t)(allowed < INT64_MAX / 2 ? allowed : INT64_MAX / 2) -
+           (int64_t)(run_held(r) + buffered);
 }
 
 static int64_t output_room(const struct run *r)

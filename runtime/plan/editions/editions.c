@@ -639,8 +639,9 @@ bool plan_change_follows(const struct plan *p, int from_edition, enum language_r
 bool plan_warning_is_strict(const struct plan *p, const struct diagnostic *warning)
 {
     int since = warning->kind->strict_edition;
+    int edition = p->edition != 0 ? p->edition : EDITION_DEFAULT;
 
-    return since != 0 && (p->edition != 0 ? p->edition : EDITION_DEFAULT) >= since &&
+    return since != 0 && edition >= since && edition >= warning->strict_from &&
            (!warning->is_extension || plan_follows(p, RULE_STRICT_WARNINGS));
 }
 

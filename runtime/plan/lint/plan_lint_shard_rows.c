@@ -146,12 +146,27 @@ struct column_sources plan_column_writes(const struct plan *p, int table, struct
         .plan = p, .table = table, .column = column, .is_whole_key = is_whole_key});
 }
 
-// Examines a column of an aggregate's table. Only the parts of its key are known.
-static struct column_sources search_group_key(const struct plan_node *n, struct bytes column)
+// Examines a result of an aggregate. It is known only if it comes from a field that is not the key.
+static struct column_sources search_group_result(struct plan_node *n, struct bytes column)
+{
+    struct column_search s = {.node = n};
+
+    for (int i = 0; i < n->aggregate.n; i++) {
+        const struct plan_aggregate *a = &n->aggregate.aggs[i];
+        const struct plan_expr *x = a->has_kept ? &a->kept : &a->arg;
+
+        if (bytes_eq(a->name, column) && a->has_arg && !bytes_is_null(plan_expr_path(x)))
+            note_field(&s, plan_expr_path(x), x->line);
+    }
+    return s.found.has_key ? (struct column_sources){.may_have_key = true} : s.found;
+}
+
+// Examines a column of an aggregate's table.
+static struct column_sources search_group(struct plan_node *n, struct bytes column)
 {
     struct arena a = {0};
     const char **names = plan_key_fields(n, &a);
-    struct column_sources c = {0};
+    struct column_sources c = search_group_result(n, column);
 
     for (int i = 0; i == 0 || i < n->n_key_names; i++) {
         if (!bytes_eq_str(column, names[i]))
@@ -172,7 +187,7 @@ struct column_sources plan_column_uses(const struct plan *p, int table, struct b
     if (t->broadcast)
         return (struct column_sources){0};
     if (t->aggregate >= 0)
-        return search_group_key(&p->nodes[t->aggregate], column);
+        return search_group(&p->nodes[t->aggregate], column);
     return search_column((struct column_search){.plan = p,
                                                 .table = table,
                                                 .column = column,

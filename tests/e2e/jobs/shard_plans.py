@@ -242,6 +242,18 @@ class Check(Files):
             out = self.leat("check", PLAIN + job).out
             self.assertEqual(re.findall(r"\[([\w-]*shard[\w-]*)\]", out), [warning] * bool(warning))
 
+    def test_a_query_that_is_routed_by_a_result_of_another_field_gets_a_warning(self):
+        job = """job "j" { edition = %d }
+            from "t" { key = "k" } :by "k"
+              :aggregate({ city = last "city", same = last "k" }, { ttl = "1d" }) :into "seen"
+            query "q" { shard = "x", params = { x = "text" },
+                        sql = "select k from seen where %s = :x limit 1" }"""
+        for edition, column, warns in (4, "city", True), (5, "city", True), (5, "same", False):
+            with self.subTest(edition=edition, column=column):
+                found = self.leat("check", job % (edition, column), flags=["--strict"],
+                                  code=int(warns and edition == 5))
+                self.assertEqual("[query-wrong-shard]" in found.out + found.err, warns)
+
     def test_the_summary_names_partial_tables_and_views(self):
         job = (PLAIN + ROWS + VIEW + 'from "r" { changelog = true } :into(rows) from "t"' + BY_PART
                + COUNT + """ view "w" [[ select v.k, c.n from v left join counts c on c.city = v.k
