@@ -58,7 +58,7 @@ struct diagnostic {
     // Whether leat 0.2.0 lacked this case of a warning that it had. It then fails --strict only
     // with RULE_STRICT_WARNINGS.
     bool is_extension;
-    int strict_from; // the same for a later case: the first edition in which it fails, or 0
+    int strict_from; // for a case that 0.3.0 lacked, the first edition in which it fails; or 0
 };
 
 // A zeroed struct is an empty list.
