@@ -411,7 +411,8 @@ static int choose_memory(const struct args *a, int64_t *bytes, struct err *e)
 
     if (text != NULL &&
         (number_parse_size(bytes_str(text), bytes) != 0 || *bytes < MEMORY_BUDGET_MIN))
-        return err_set(e, LEAT_EINVAL, "--memory %s: give a size of at least 16MiB, with a unit as in 512MiB or 2GiB",
+        return err_set(e, LEAT_EINVAL,
+                       "--memory %s: give a size of at least 16MiB, with a unit as in 512MiB",
                        text);
     return 0;
 }

@@ -311,6 +311,7 @@ class LargeState(Case):
     def test_it_opens_and_runs_within_a_little_budget(self) -> None:
         s = self.start(f"{self.LITTLE}MiB", self.written)
         self.assertEqual(self.finish(s), self.expected)
+        self.assertIn("does not fit into the job's memory", s.trace())
         self.assertGreater(self.peak, 200)
         self.assertLess(mib_of(s, "VmHWM"), self.LITTLE)
 
