@@ -407,6 +407,9 @@ class UnderLoad(unittest.TestCase):
             load = Load(server.address, 1)
             load.start()
             for _ in range(times):
+                # Three kills in a row before a commit would stop the job, as a crash loop does.
+                first = server.wait_job("ledger", lambda j: j["state"] == "running")["commits"]
+                server.wait_job("ledger", lambda j: j["commits"] > first)
                 load.wait_progress()
                 end(server)
                 server.start()
