@@ -33,8 +33,8 @@ static void put(struct dueheap *h, size_t i, struct due_slot s)
 // Returns the child of slot i that is due first; h->n or more if it has no child.
 static inline size_t first_child(const struct dueheap *h, size_t i)
 {
-    size_t first = DUE_HEAP_CHILDREN * i + 1,
-           end = first + DUE_HEAP_CHILDREN < h->n ? first + DUE_HEAP_CHILDREN : h->n;
+    size_t first = DUE_HEAP_CHILDREN * i + 1;
+    size_t end = first + DUE_HEAP_CHILDREN < h->n ? first + DUE_HEAP_CHILDREN : h->n;
 
     for (size_t child = first + 1; child < end; child++)
         first = is_before(h, h->slots[child], h->slots[first]) ? child : first;

@@ -10,8 +10,8 @@
 #include "runtime/schema/debezium/debezium.h"
 
 enum {
-    PUBLISH_EVERY =
-        PREFETCH_KEYS, // decoded entries become visible to the job in groups of this size
+    // Decoded entries become visible to the job in groups of this size, each with its key_hints.
+    PUBLISH_EVERY = PREFETCH_KEYS,
     HANDOVER_STREAK = 16,
 };
 
