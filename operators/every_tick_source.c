@@ -17,7 +17,7 @@ static const struct setting settings[] = {
 
 const struct word word_every = {
     .name = "every",
-    .about = "Creates a stream of periodic clock ticks.",
+    .about = "Creates a stream of periodic clock ticks. Its watermark follows the server's clock.",
     .example = "every \"1h\" :select { at = \"iso($time)\" }",
     .after = PLACE_FILE,
     .settings = settings,

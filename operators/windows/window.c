@@ -334,7 +334,8 @@ const struct setting window_settings[] = {
      .flags = SETTING_BY_LUA | SETTING_ALWAYS | SETTING_QUIET, .applies = is_window,
      .type = "leat.Duration|\"day\"|\"week\"|\"month\"|\"quarter\"|\"year\"",
      .about = "The length of a tumbling or hopping window: a duration, or a calendar day, week, "
-              "month, quarter or year.",
+              "month, quarter or year. A week starts on Monday. Months, quarters and years start "
+              "on their first day, and cannot overlap.",
      .example = ":window { size = \"month\" } :aggregate { n = count() }"},
     {SETTING("every", DURATION, struct plan_window, every_ms),
      .flags = SETTING_ALWAYS | SETTING_QUIET, .applies = is_window,
@@ -358,11 +359,15 @@ const struct setting window_settings[] = {
      .about = "How long after its end a window stays open for late records.",
      .example = ":window { size = \"1h\", grace = \"5m\" } :aggregate { n = count() }"},
     {SETTING("tz", TEXT, struct plan_window, tz), .flags = SETTING_BY_LUA | SETTING_QUIET,
-     .about = "The time zone in which windows are aligned; without it, UTC.",
+     .about = "The time zone in which windows are aligned; without it, UTC. With a zone, the size "
+              "must be whole days, or whole hours that divide a day. When daylight saving time "
+              "changes, a day has 23 or 25 hours, a night shift has 7 or 9, and the repeated hour "
+              "is a single window.",
      .example = ":window { size = \"day\", tz = \"Europe/Oslo\" } :aggregate { n = count() }"},
     {SETTING("offset", DURATION, struct plan_window, offset_ms),
      .flags = SETTING_BY_LUA | SETTING_QUIET,
-     .about = "Windows begin this much later; for quarters and years it may be `\"2 months\"`.",
+     .about = "Windows begin this much later; for quarters and years it may be `\"2 months\"`. "
+              "With `\"6d\"`, weeks start on Sunday.",
      .example = ":window { size = \"day\", offset = \"18h\" } :aggregate { n = count() }"},
     {SETTING("months", INTEGER, struct plan_window, months), .flags = SETTING_DERIVED},
     {SETTING("first", INTEGER, struct plan_window, first_month), .flags = SETTING_DERIVED,
@@ -374,7 +379,8 @@ const struct setting window_settings[] = {
 const struct word word_window = {
     .name = "window",
     .about = "Divides each key's records by event time, for the `:aggregate` that follows. It "
-             "needs one of `size`, `gap` and `last`.",
+             "needs one of `size`, `gap` and `last`. If the name of a key field is already used "
+             "in the result, a number is appended, as in `window_start_2`.",
     .example = ":window { size = \"1h\" } :aggregate { n = count() }",
     .returns = PLACE_WINDOW,
     .no_node = true,

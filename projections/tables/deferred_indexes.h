@@ -5,6 +5,10 @@
 //
 // Nothing records that indexes are missing. Opening a job database creates those that it lacks, so
 // they are complete after a crash too.
+//
+// The job keeps the indexes that it may need itself: those on expressions or foreign keys, those of
+// a table with a ttl, of an aggregate or that a materialized view reads, and all of them if a
+// function uses ctx.db. The sort uses as much memory as the page cache, and temporary files.
 #ifndef LEAT_PROJECTIONS_TABLES_DEFERRED_INDEXES_H
 #define LEAT_PROJECTIONS_TABLES_DEFERRED_INDEXES_H
 

@@ -17,6 +17,11 @@
 //   a retry, a probe, a held key        the buffer is flushed, and the record has a savepoint
 //   a parked record awaits the row      TABLES_REDO, since it matters whether the write creates it
 //   a dry run begins                    the buffer is flushed, and the rest of the step is plain
+//
+// Changing a key, deleting from a referenced table, and an expiry in a referenced table also flush
+// first. The versions of a table with a history are buffered too, unless a record is parked. A
+// row's writes are then not merged if one of them is out of order or deletes it, and with foreign
+// keys an out-of-order write gives TABLES_REDO.
 #ifndef LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 #define LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 

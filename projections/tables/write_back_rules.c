@@ -8,6 +8,10 @@
 //
 // Writes to one row may also be merged if the buffer can check every intermediate row itself: no
 // CHECK, computed column, computed default, or index on an expression.
+//
+// A table is not buffered either if it has a key of type real, json or any, more than 64 columns, a
+// default for its ttl's column, or a history together with a ttl or changes(), or if the job reads
+// its changes() and its writes cannot be merged.
 #include <string.h>
 #include <strings.h>
 

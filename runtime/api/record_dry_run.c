@@ -14,6 +14,9 @@
 #include "runtime/record/json_put.h"
 #include "runtime/record/json_get.h"
 
+// Limit FAR_BEHIND_RECORDS (Jobs, count): The lag, in records, above which a job limits how often
+// it accepts `leat try`. After each dry run it reloads its state, which briefly slows it down.
+// Limit TRIES_APART_S (Jobs, s): The time between two dry runs of `leat try` in such a lagging job.
 enum { FAR_BEHIND_RECORDS = 10000, TRIES_APART_S = 5 };
 
 // --- the record ---

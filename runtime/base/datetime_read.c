@@ -19,6 +19,10 @@
 // Most timestamps look like 2026-03-05T10:00:00, optionally with a fraction and a Z. These take a
 // fast path that reads eight bytes at a time. Any other string falls back to the general parser,
 // and a test checks that the two agree.
+//
+// A small number is accepted as milliseconds in 1970 if the partition's earlier records date from
+// 1969 to 1971. Columns and schema fields accept whole hours from September 1969 to April 1970,
+// which can be dates of birth.
 #include "runtime/base/datetime.h"
 
 #include <ctype.h>

@@ -9,6 +9,12 @@
 //
 // A horizon must not depend on where steps end, or on what a cache holds. Expired state is deleted
 // at no particular moment, so its horizon follows from the watermark and the oldest record.
+//
+// So an operator that has emitted and deleted nothing finds no record late, but windows, sorts and
+// the wait of a stream join end even if they are empty. A join with a table is not late if it finds
+// its row or passes on a tombstone, and a changelog's into never is. Every operator that drops a
+// record counts it, and so does a sort. Others count it only if no operator before or after them
+// does.
 #ifndef LEAT_ENGINE_HORIZON_H
 #define LEAT_ENGINE_HORIZON_H
 

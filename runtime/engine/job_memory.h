@@ -16,6 +16,11 @@
 //
 // No step runs before the stored state fits. Each slice that is spilled is a transaction which
 // leaves valid state, so a crash or a stop may come between any two.
+//
+// A step ends when its state in memory reaches about half of the job's share, or has grown by
+// JOB_STEP_BYTES since the last commit. While the page cache saves no reads, it may borrow up to
+// LENT_BYTES_MAX more. A job whose commits each rewrite more than twice its page cache gains more
+// from larger steps than from a pipelined commit, so they also get the write queue's memory.
 #ifndef LEAT_ENGINE_JOB_MEMORY_H
 #define LEAT_ENGINE_JOB_MEMORY_H
 

@@ -37,6 +37,11 @@
 // size. So do appended rows, and large steps would only keep the job and its writer from working
 // at the same time. Therefore a write counts in full only if a quarter of it has changed existing
 // pages, and below that in proportion. A job that keeps up meets neither cap.
+//
+// A write below 4 MiB always counts in full. A job without tables, state or a written cap of
+// records ends a step early once the last commit has finished: after 4 MiB of outputs, and at least
+// 1 MiB for each output partition. A version that is being built has the same caps, however many
+// timers and rows its switch hands over.
 #include "runtime/engine/step.h"
 
 #include <stddef.h>

@@ -707,7 +707,9 @@ static const struct builtin builtins[] = {
               .example = "regexp_extract(type, '^(.)(.+)ed$', 2)"}},
     {TAKES(2, 2, "t"), .gives = GIVES_BOOL, .call = fn_regexp_like,
      .term = {"regexp_like", "fun(s: string?, regexp: string): boolean?",
-              .about = "Whether a regular expression (PCRE2) is found in the string.",
+              .about = "Whether a regular expression (PCRE2) is found in the string. "
+                       "Backreferences are not supported, and a match that takes too many steps "
+                       "is an error.",
               .example = "regexp_like(type, '^(Placed|Paid)$')"}},
     {TAKES(3, 3, "t"), .gives = GIVES_TEXT, .call = fn_regexp_replace,
      .term = {"regexp_replace", "fun(s: string?, regexp: string, new: string): string?",

@@ -266,7 +266,9 @@ static const struct reference_entry metas[] = {
                   .example = "coalesce($old.amount, 0)"},
     [META_VALUE] = {"$value", "any",
                     .about = "The whole record. Use it for fields whose names have characters "
-                             "other than letters, digits and `_`.",
+                             "other than letters, digits and `_`. Letters of any script need no "
+                             "quoting. `net.bytes` and `user-id` also refer to a field of exactly "
+                             "that name, if the record has no field `net`, `user` or `id`.",
                     .example = "$value['customer']"},
     [META_MESSAGE] = {"$message", "string",
                       .about = "The full name of the Protobuf message that the record is.",

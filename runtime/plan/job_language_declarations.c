@@ -58,7 +58,8 @@ static const struct setting commit_settings[] = {
      .example = "job \"shop\" { commit = { records = 1000 } }"},
     {SETTING("bytes", INTEGER, struct plan_commit, bytes), .flags = SETTING_POSITIVE,
      .fallback = STEP_OUTPUT_BYTES_MAX,
-     .about = "The number of output bytes after which the job commits.",
+     .about = "The number of output bytes after which the job commits. Rows of tables do not "
+              "count, and a small share of the memory budget lowers it.",
      .example = "job \"shop\" { commit = { bytes = 65536 } }"},
     {SETTING("every", DURATION, struct plan_commit, every_ms), .fallback = STEP_MS_MAX,
      .about = "How long the job works before it commits; longer while commits are slow.",

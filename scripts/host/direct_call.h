@@ -11,6 +11,11 @@
 //
 // Giving up is safe because the interpreter has no side effects. It only lists the table writes,
 // and the caller runs them once the function has returned (table_writes.h).
+//
+// A function may read the file's local numbers, strings and booleans, and ctx.key, ctx.time and
+// ctx.now. It may build tables of up to 16 named fields, emit without options, and call a table's
+// get up to four times before its first write. A loop, another Lua function, a list's elements, a
+// decimal or a row with a JSON document needs Lua, but only if the call reaches it.
 #ifndef LEAT_SCRIPTS_HOST_DIRECT_CALL_H
 #define LEAT_SCRIPTS_HOST_DIRECT_CALL_H
 

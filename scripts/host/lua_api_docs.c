@@ -42,7 +42,11 @@ static const struct reference_entry context_terms[] = {
                 "  return ctx.db.customers:get(v.customer) or ctx:retry \"no such customer yet\"\n"
                 "end)"},
     {"ctx.state", "any",
-     .about = "In `:process`: the state of the current key. Setting it to nil deletes it.",
+     .about = "In `:process`: the state of the current key. Setting it to nil deletes it. Its "
+              "tables may have strings and integers as keys. In a large state, a record costs "
+              "only the fields that it reads or changes. However, `pairs`, sorting, copying or "
+              "returning a table traverses all of it, as does any use of a table with a null "
+              "field. Each commit writes a changed state in full.",
      .example = ":process { state = { sum = 0 }, on = function(v, ctx)\n"
                 "  ctx.state.sum = ctx.state.sum + v.amount\n"
                 "  return { sum = ctx.state.sum }\n"
@@ -55,7 +59,9 @@ static const struct reference_entry context_terms[] = {
                 "  timer = function(name, ctx) return { at = iso(ctx.time) } end }"},
     {"ctx:deadline", "fun(name: string, at: integer)",
      .about = "In `:process`: schedules a call of `timer` for when the server's clock reaches that "
-              "time. It replaces the key's existing timer or deadline of that name.",
+              "time. It replaces the key's existing timer or deadline of that name. Write the "
+              "call literally as `ctx:deadline(...)`, because leat looks for it when it loads the "
+              "job.",
      .example = ":process {\n"
                 "  on = function(v, ctx) ctx:deadline(\"due\", ctx.time + dur \"2h\") end,\n"
                 "  timer = function(name, ctx) return { at = iso(ctx.time) } end }"},
@@ -162,7 +168,10 @@ static const struct reference_entry helper_terms[] = {
      .about = "Whether the record has the field, even if it is null.",
      .example = ":map(function(v, ctx) return { noted = has(v, \"note\") } end)"},
     {"bytes", "fun(s: string): string",
-     .about = "Marks a string as binary data. Binary fields and their parts are marked already.",
+     .about = "Marks a string as binary data. Binary fields and their parts are marked already. "
+              "So are the results of `string.pack`, `unbase64` and `unhex`, and a key or header "
+              "that is not UTF-8. Other strings are text, in which a truncated character becomes "
+              "U+FFFD, unless they do not resemble text at all.",
      .example = ":map(function(v, ctx) return { raw = bytes(v.customer) } end)"},
     {"require", "fun(name: string): any",
      .about = "Returns the value of the module `lib/NAME.lua`. `lib` is in the job file's "
@@ -360,7 +369,8 @@ static const struct reference_entry test_terms[] = {
          "unless `accept` is true. With `asks`, there must be a question that matches that "
          "pattern, and the old code keeps running. The result has the `method`, the lines of the "
          "`effects`, and the `questions`, each with a `code` and a `message`. Its `pending` and "
-         "`stale_outputs` are those of `t:switch`.",
+         "`stale_outputs` are those of `t:switch`. While a new version is built, the job's "
+         "databases are in `$TMPDIR`. A test cannot build one for a job with shards.",
      .example =
          "from \"orders\" :into(totals)\n"
          "test(\"rows are recomputed\", function(t)\n"

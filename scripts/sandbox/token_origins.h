@@ -17,6 +17,9 @@
 // gets a token with a type of its own (token_is_typed), which might be serialized differently.
 // For the same reason, a value without evidence stays plain even if decoding has rounded it: the
 // function may have rounded it too. That is reported in `origins.rounded`, for a warning.
+//
+// An Avro map that was converted to a Lua table loses its branch if the union also has a record
+// type with such fields.
 #ifndef LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 #define LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 

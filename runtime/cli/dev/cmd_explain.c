@@ -191,7 +191,8 @@ const struct command command_explain = {
     .summary = "show a job's operators, where Lua runs, and what each costs",
     .details = "With --cost the job runs on the sample with an in-memory database, and each\n"
                "operator's own time is shown per record that reaches it.\n\n"
-               "Each fast path that the job's code turns off is named, with the reason.\n\n"
+               "Each fast path that the job's code turns off is named, with the reason. In JSON,\n"
+               "`fast_paths_off` lists them with `path`, `subject` and `reason`.\n\n"
                "Each materialized view is shown with its stages: what they read, their anchors\n"
                "and indexes, and the work that one change causes.",
     .examples = "  leat explain examples/weather/job.lua\n"

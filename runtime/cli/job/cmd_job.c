@@ -227,7 +227,11 @@ const struct command command_try = {
         "Runs one record through a running job, with the job's real tables and state, and rolls "
         "everything back. Nothing is published. Give a value, or write the topic as "
         "TOPIC:PARTITION@OFFSET for a stored record. In that case the result also shows what was "
-        "recorded: whether the job has read the record, parked it or found it late.",
+        "recorded: whether the job has read the record, parked it or found it late.\n\n"
+        "If the record takes several branches, the verdict is that of the most informative one, "
+        "and the others are listed with it. A dry run cannot tell which of two duplicates was "
+        "dropped, and a deletion that succeeded finds no row the second time. The record may also "
+        "be on an external cluster.",
     .examples = "  leat try orders shop.events:0@1830\n"
                 "  leat try orders shop.events:0@1830 --expect o1\n"
                 "  leat try orders shop.events '{\"type\": \"Paid\", \"id\": \"o1\"}' -k o1",

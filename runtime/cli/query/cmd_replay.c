@@ -252,6 +252,11 @@ const struct command command_replay = {
                "code and operator actions, and compares the result with the job's tables. The "
                "server may be running or not; nothing is changed or published. With --after it "
                "lists each event in the range, with the rows that it changed and its outputs.\n\n"
+               "It replays the version that serves queries, from the time when that was built, "
+               "and also lists the outputs that were not published during the build. Commits of "
+               "the last day are replayed exactly, including timers, retries and random numbers. "
+               "For older ones, the job keeps a position for each hour, or for each day if it has "
+               "more than 64 partitions.\n\n"
                "A MOMENT is " POINT_FORMS ".",
     .examples = "  leat replay library\n"
                 "  leat replay library --after clock:03:10 --to clock:03:15\n"

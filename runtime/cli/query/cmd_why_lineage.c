@@ -118,7 +118,9 @@ const struct command command_why = {
                "materialized view, it lists the records after which the row was different.\n\n"
                "Give one KEY for each column of the table's primary key. The server may be running "
                "or not; nothing is changed or published. With --http the server runs the replay, "
-               "for at most five minutes and without --backup.",
+               "for at most five minutes and without --backup.\n\n"
+               "A write that changed no value is listed too, and so is a record that wrote the "
+               "row and then failed. --json adds the complete row after each event.",
     .examples = "  leat why library members m1\n"
                 "  leat why weather daily 2010-07-04 seattle\n"
                 "  leat why library members m1 --backup /backups/leat --json",

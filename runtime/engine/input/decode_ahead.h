@@ -37,6 +37,11 @@
 // A record may crash the process on a worker, and crash recovery would then blame the record that
 // the job was running. So the crash marker (flight.h) also names the prefetch of each worker, and
 // after a restart the pool stays off until the job has read past them all by itself (suspect.c).
+//
+// Nothing is decoded ahead if CPU affinity or a quota leaves the process less than two cores, if
+// the job's share of the memory budget is below 64 MiB, or if it reads an outbox or PostgreSQL. A
+// changelog is only decoded. If `time` is a function or reads $now, the workers only decompress,
+// which leat_job_second_core_records_total does not count.
 #ifndef LEAT_ENGINE_INPUT_DECODE_AHEAD_H
 #define LEAT_ENGINE_INPUT_DECODE_AHEAD_H
 

@@ -3,6 +3,11 @@
 // Group commit for steady input: the shell around a job's pacer (pacer.h). It delays the start of a
 // step, so the records wait in their source and no transaction is open meanwhile. Only a job that
 // others can hurry (job_progress_hurry) is paced. All functions are for the job's thread.
+//
+// A job is hurried by a request or command that waits for a position, also through another job; by
+// a live query; and by `leat why`, `leat replay`, `leat query --at` and `leat dlq`. It does not
+// wait either for a record in an idle source, for a tick, deadline, timer, window or retry that is
+// due, for an operator's action, for a stop or reload, or while its restore is unfinished.
 #ifndef LEAT_ENGINE_PACING_JOB_PACING_H
 #define LEAT_ENGINE_PACING_JOB_PACING_H
 

@@ -21,6 +21,11 @@
 //      error is attributed to the same record as without a pipeline.
 //
 // job_commit.c is the job's side, and step.h has the state table.
+//
+// The job waits for the writer whenever it reads its file: in ctx.db lookups, in joins with a
+// table, and for state that is not in memory. It commits on its own thread once it has caught up,
+// in shadow mode, and if a step has outputs and the job is replicated or computes its topics.
+// pipeline_suits and the obstacles in step.c have the other cases.
 #ifndef LEAT_ENGINE_PIPELINE_PIPELINE_H
 #define LEAT_ENGINE_PIPELINE_PIPELINE_H
 

@@ -23,6 +23,11 @@
 //   6. A list that rests on cached rows is ignored if any table has been written since. A worker
 //      reads no row after a handover, which may write one. For a row that is not cached, or that it
 //      may not read, the join gets a handover.
+//
+// The start may contain where, select, set, by, split and map, the arguments of an aggregate after
+// them, a join without `at` or `wait`, and a `to` without a route or a subject. It ends at the
+// first operator that has state, writes a table, uses ctx.db or reads $now. A Lua function runs
+// there only if the call reaches no loop, other call or use of ctx.
 #ifndef LEAT_ENGINE_RUN_STATELESS_START_H
 #define LEAT_ENGINE_RUN_STATELESS_START_H
 

@@ -43,6 +43,11 @@
 //      step's room is left, and batches are sized so that a full ring takes half of that. A
 //      stripe fails if one part needs more than its share of the room, as for a burst of timers.
 //   8. A stripe also fails if one part takes over a second, so that the step can end in time.
+//
+// Stripes need a lag of LAG_RECORDS_MIN records, a plan without an obstacle (stripes_obstacle),
+// input that is decoded ahead, and all keys in memory. After a restart, a state without timers is
+// loaded only if it is small (PRELOAD_BYTES in keyed.c). They stay closed while a record is parked,
+// and in shadow mode.
 #ifndef LEAT_ENGINE_STRIPES_STRIPES_H
 #define LEAT_ENGINE_STRIPES_STRIPES_H
 

@@ -3,6 +3,9 @@
 // The directory in $TMPDIR in which a replay keeps its copies of a job's data. It has a marker
 // file, which gets its name only once the replay has locked it. So a directory whose marker can be
 // locked was left by a replay that has ended.
+//
+// It holds up to three copies of the job's database, or four with a backup. The same user's next
+// replay, or `leat purge`, removes an abandoned one.
 #ifndef LEAT_JOBS_REPLAY_REPLAY_SCRATCH_H
 #define LEAT_JOBS_REPLAY_REPLAY_SCRATCH_H
 

@@ -12,6 +12,12 @@
 // Replayed records are counted against the job's commit log, to detect records that retention or
 // compaction has removed. To detect any other deviation, the job is replayed to the present and
 // compared with its database (replay_verification.c).
+//
+// A record that was parked for a crash or an exceeded budget is parked again without being run, but
+// a retry of it is run. Corrections of keyed outputs are not computed again; ticks, timers and
+// retries wait for their commits, as they did in the job. If due windows, timers or changes of
+// views filled a step, the result at those commits is in doubt. A recreated topic cannot be
+// replayed.
 #ifndef LEAT_JOBS_REPLAY_RERUN_STEPS_H
 #define LEAT_JOBS_REPLAY_RERUN_STEPS_H
 

@@ -2,6 +2,15 @@
 //
 // Follows a null that a function copies (struct fn_null_move) downstream, to the columns that it is
 // written to. Lua drops the null, so such a column would keep its old value.
+//
+// A null is restored if it is copied from a path with constant names, in every table that the
+// function returns, emits or passes to that method. It may pass through tonumber, or be the first
+// argument of a function of expressions other than coalesce, dec and dur. These get the warning
+// null-dropped instead, unless the function tests the field and leaves it out: a null that is
+// copied under a computed name, on some paths only, from a list, into a nested table or through a
+// metatable; that pairs skips; that replaces a field in `with`; that is one of several causes of a
+// nil, or a later argument; that is read from ctx.state, a row, a view or ctx.db:sql; or that goes
+// from a command or an entity's state into an event.
 #ifndef LEAT_PLAN_EFFECTS_MOVED_NULLS_H
 #define LEAT_PLAN_EFFECTS_MOVED_NULLS_H
 

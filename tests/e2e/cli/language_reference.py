@@ -88,7 +88,7 @@ class Reference(InDirectory):
         self.assertEqual([n["name"] for n in TABLES["names"]], re.findall(r"\$\w+", names))
 
     def test_the_job_and_the_types_on_the_page_of_the_language_load(self) -> None:
-        job = re.findall(r'(?ms)^    job "alerts".*?:to .*?\n', PAGE)[0]
+        job = re.findall(r'(?ms)^job "alerts".*?:to .*?\n', PAGE)[0]
         cells = " ".join(re.findall(r"(?m)^\| (`.*?) \|", PAGE.split("## Types")[1]))
         types = re.findall(r"`(.*?)`", cells.replace("p,s", "9,2"))
         self.assertEqual(len(types), 9)
