@@ -6,7 +6,7 @@
 
 The manual links to files outside docs/, such as the examples. So this script gives MkDocs a copy of
 all that can be reached from README.md, in which each source file has become a page. The navigation
-is that of docs/README.md.
+is that of docs/README.md. The address of a removed page redirects to its alias.
 """
 
 import json
@@ -84,12 +84,21 @@ def sections() -> Iterator[dict[str, str | Navigation]]:
         yield {title: [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", rows)]}
 
 
+def write_redirects(site: Path) -> None:
+    aliases = (ROOT / "runtime/cli/manual/aliases.txt").read_text(encoding="utf-8")
+    for removed, page, anchor in re.findall(r"(?m)^(\w+/\S+) +([^#\s]+)(\S*)", aliases):
+        url = f"../{page}.html{anchor}"
+        (site / f"docs/{removed}.html").write_text(
+            f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">'
+            f'<title>Moved</title><article>This page has <a href="{url}">moved</a>.</article>\n')
+
+
 def navigation() -> Navigation:
-    return [{"Overview": "README.md"}, {"All pages": "docs/README.md"}, *sections(),
+    return [{"Overview": "README.md"}, {"Contents": "docs/README.md"}, *sections(),
             {"Reference": pages_in("docs/reference/*.md")},
             {"Problems": pages_in("docs/problems/*.md")},
             {"Examples": pages_in("examples/README.md") + pages_in("examples/*/README.md")},
-            "docs/glossary.md", "CHANGELOG.md", "ARCHITECTURE.md"]
+            "CHANGELOG.md", "ARCHITECTURE.md"]
 
 
 def main(site: Path) -> int:
@@ -103,7 +112,10 @@ def main(site: Path) -> int:
         added = {"docs_dir": str(sources), "site_dir": str(site), "nav": navigation()}
         lines = "".join(f"{key}: {json.dumps(value)}\n" for key, value in added.items())
         config.write_text(Path(__file__).with_name("mkdocs.yml").read_text() + lines)
-        return subprocess.call([sys.executable, "-m", "mkdocs", "build", "--strict", "-f", config])
+        status = subprocess.call([sys.executable, "-m", "mkdocs", "build", "--strict", "-f", config])
+    if status == 0:
+        write_redirects(site)
+    return status
 
 
 if __name__ == "__main__":

@@ -1,9 +1,12 @@
--- Keyed state and timers: waters a bed that has been dry for twenty minutes, and reports a probe
--- that is silent for an hour. Timers use event time, so a replay produces the same orders.
+-- Windows and timers: keeps hourly statistics, waters a bed that has been dry for twenty minutes, and
+-- reports a probe that is silent for an hour. Both use event time, so a replay gives the same results.
 job "greenhouse" { edition = 5 }
 
-from "greenhouse.moisture" { time = "at", disorder = "5s" }
-  :by "bed"
+local beds = from "greenhouse.moisture" { time = "at", disorder = "5s" } :by "bed"
+
+beds :window { size = "1h" } :aggregate { readings = count(), driest = min "moisture" } :into "hourly"
+
+beds
   :process {
     ordered = true,                                     -- readings wait for the watermark, and are sorted
     state = { waterings = 0 },                          -- initial state of each bed; stored in SQLite
@@ -50,6 +53,8 @@ test("twenty dry minutes turn the water on, again while it stays dry, and not on
   read(t, "08:45", 60)
   read(t, "09:30", 55)
   t:expect("greenhouse.orders", {})
+  t:rows("select readings, driest from hourly order by window_start",
+    { { readings = 5, driest = 15 }, { readings = 1, driest = 55 } })
 end)
 
 test("a probe that is silent for an hour is told once, over a restart", function(t)

@@ -7,8 +7,8 @@ file(GLOB_RECURSE pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/*.md)
 set(manual ${CMAKE_CURRENT_BINARY_DIR}/manual.gz)
 add_custom_command(OUTPUT ${manual}
     COMMAND ${Python3_EXECUTABLE} manual/typeset.py ${CMAKE_SOURCE_DIR}/docs manual/aliases.txt
-        ${manual}
-    DEPENDS manual/typeset.py manual/aliases.txt ${pages}
+        manual/search_terms.txt ${manual}
+    DEPENDS manual/typeset.py manual/aliases.txt manual/search_terms.txt ${pages}
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
     VERBATIM)
 leat_embed(manual_gzipped ${manual})

@@ -18,8 +18,10 @@
 #include "runtime/base/datetime.h"
 #include "runtime/engine/class.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/job_language_declarations.h"
 #include "runtime/record/json_put.h"
+#include "runtime/reference/dump_broker_tables.h"
 #include "scripts/settings.h"
 #include "scripts/reference_entries.h"
 
@@ -290,6 +292,18 @@ static void put_metrics(struct buf *out)
     json_put_close(out, ']');
 }
 
+static void put_edition_rules(struct buf *out)
+{
+    json_put_open(out, "edition_rules", '[');
+    for (size_t i = 0; i < EDITION_RULES; i++) {
+        begin_entry(out, edition_rules[i].name, edition_rules[i].with, NULL);
+        put_text(out, "without", edition_rules[i].without);
+        json_put_int(out, "since", edition_rules[i].since);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+}
+
 static int put_all(struct buf *out, struct err *e)
 {
     json_put_open(out, NULL, '{');
@@ -299,6 +313,8 @@ static int put_all(struct buf *out, struct err *e)
     if (rc == 0)
         rc = put_classes(out, e);
     put_metrics(out);
+    put_edition_rules(out);
+    dump_broker_tables(out);
     json_put_open(out, "own_tables", '[');
     for (size_t i = 0; system_table_at(i) != NULL && rc == 0; i++)
         rc = put_system_table(out, system_table_at(i), e);

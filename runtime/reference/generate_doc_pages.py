@@ -8,14 +8,17 @@ import json
 import re
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
 from runtime.reference import (
+    broker_pages,
     parse_command_help,
+    read_code_comments,
     read_diagnostics,
+    read_limits,
     read_openapi_routes,
     run_doc_examples,
 )
@@ -26,6 +29,7 @@ from runtime.reference.generate_lua_annotations import (
     split_function,
     type_of,
 )
+from runtime.reference.markdown import code, table
 
 NOTICE = "<!-- Written by `make docs` from tables in the code: see runtime/reference. -->"
 SAMPLES = "The examples run on the [sample records](README.md#the-sample-records)."
@@ -49,15 +53,6 @@ class Example:
 
 
 Blocks = Iterator[str | Example]
-
-
-def table(head: list[str], rows: Iterable[list[str]]) -> str:
-    lines = [head, ["---"] * len(head), *rows]
-    return "\n".join("| " + " | ".join(c.replace("|", r"\|") for c in row) + " |" for row in lines)
-
-
-def code(text: str, language: str = "lua") -> str:
-    return f"```{language}\n{text}\n```"
 
 
 def all_settings(entry: Entry, within: str = "") -> Iterator[tuple[str, Entry]]:
@@ -174,10 +169,51 @@ def diagnostic_codes(_: Tables) -> Blocks:
 
     yield ("`leat docs CODE` explains a code, and [the guide](../diagnostics/README.md) describes "
            "how to acknowledge or silence it. The severity `result` means that a result may be "
-           "wrong, and `law` is [the guarantee](../jobs/laws.md) at risk. The last column has the "
-           "first [edition](../jobs/editions.md) in which the code fails `leat check --strict`.")
+           "wrong, and `law` is [the guarantee](../jobs/guarantees.md) at risk. The last column has the "
+           "first [edition](editions.md) in which the code fails `leat check --strict`.")
     yield table(["code", "severity", "law", "reported", "strict from edition"],
                 map(cells, read_diagnostics.catalogue()))
+
+
+def states(_: Tables) -> Blocks:
+    def codes(column: str, kind: str, header: str) -> str:
+        return table([column, "meaning"], ([f"`{name}`", text] for name, text
+                                           in read_code_comments.read(kind, header).items()))
+
+    yield "The wording of a message may change, so a program should test these codes."
+    yield "## Why a job is not advancing"
+    yield ("Each job in `/status` has a message in `why`, a code in `reason`, and in "
+           "`reason_topic` the topic that the code is about. The last two are null when they do "
+           "not apply. The entries of `out` and `unsure` in `GET /v1/outbox` have a `reason` too.")
+    yield codes("`reason`", "Reason", "runtime/engine/job_stall_reason.h")
+    yield "## Verdicts of leat try"
+    yield ("If a record passes through several branches, the verdict describes the most "
+           "informative one, and the others are listed with it.")
+    yield codes("verdict", "Verdict", "runtime/jobs/diagnose_record_effect.h")
+    yield "## Outcomes of an action"
+    yield "A retry, edit or skip of [a parked record](../jobs/dead-letters.md) has one of these."
+    yield codes("outcome", "Outcome", "runtime/jobs/dlq/parked_set.h")
+
+
+def numeric_limits(_: Tables) -> Blocks:
+    found = read_limits.limits()
+    yield "These values are compiled into leat. A row names the setting if there is one."
+    for section in read_limits.SECTIONS:
+        yield f"## {section}"
+        yield table(["limit", "of"], ([limit.value, limit.text] for limit in found
+                                      if limit.section == section))
+
+
+def editions(tables: Tables) -> Blocks:
+    details = read_code_comments.read("Rule", "runtime/plan/editions/editions.h")
+    yield ("A job follows the rules of its edition and of all earlier ones. [Older "
+           "releases](../older-releases.md#editions) explains how to change a job's edition.")
+    for since in sorted({rule["since"] for rule in tables["edition_rules"]}, reverse=True):
+        yield f"## Edition {since}"
+        yield table(["rule", "in earlier editions", "with the rule", "details"],
+                    ([f"`{rule['name']}`", rule["without"], rule["about"],
+                      details.get(rule["name"], "")]
+                     for rule in tables["edition_rules"] if rule["since"] == since))
 
 
 def metrics(tables: Tables) -> Blocks:
@@ -219,7 +255,7 @@ def system_tables(tables: Tables) -> Blocks:
 
 
 def http_routes(tables: Tables) -> Blocks:
-    yield "[The HTTP API](../operate/http.md) describes permissions, lists, errors and streams."
+    yield "[The HTTP API](../rules/http.md) describes permissions, lists, errors and streams."
     for route in tables["routes"]:
         yield f"## `{route['name']}`"
         yield route["summary"]
@@ -272,9 +308,14 @@ PAGES = [
     ("lua.md", "ctx and the Lua helper functions", lua),
     ("tests.md", "Test functions and assertions", tests),
     ("settings.md", "The settings of leat.lua", server),
+    ("broker-settings.md", "Topic and broker settings", broker_pages.settings),
+    ("kafka-apis.md", "Kafka APIs and their permissions", broker_pages.apis),
+    ("limits.md", "Limits", numeric_limits),
     ("metrics.md", "Metrics", metrics),
     ("errors.md", "Error classes", classes),
     ("diagnostic-codes.md", "The codes of warnings and problems", diagnostic_codes),
+    ("states.md", "Reason codes, verdicts and outcomes", states),
+    ("editions.md", "The differences between editions", editions),
     ("tables.md", "The `_leat_*` tables", system_tables),
     ("routes.md", "HTTP routes", http_routes),
     ("commands.md", "Commands", command_list),

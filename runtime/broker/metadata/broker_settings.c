@@ -21,7 +21,8 @@
 
 static const struct config_entry entries[] = {
     {"auto.create.topics.enable", CONFIG_BOOLEAN, "false", FIELD(auto_create),
-     .about = "Whether an unknown topic is created when a client requests it."},
+     .about = "Whether an unknown topic is created when a client requests it. True under "
+              "`leat run`."},
     {"broker.id", CONFIG_INT, "1", 0, INT32_MAX, FIELD(node_id), .at_start = true,
      .about = "The id of this node."},
     {"connections.max.idle.ms", CONFIG_LONG, NULL, 1000, INT64_MAX, FIELD(connection_idle_ms),
@@ -42,7 +43,8 @@ static const struct config_entry entries[] = {
               "removed."},
     {"group.initial.rebalance.delay.ms", CONFIG_INT, "3000", 0, INT32_MAX,
      FIELD(initial_rebalance_delay_ms),
-     .about = "How long the first member of an empty classic group waits for others."},
+     .about = "How long the first member of an empty classic group waits for others. 0 under "
+              "`leat run`."},
     {"group.max.session.timeout.ms", CONFIG_INT, "1800000", 1, INT32_MAX, FIELD(session_ms_max),
      .about = "The longest session timeout that a member of a classic group may request."},
     {"group.min.session.timeout.ms", CONFIG_INT, "6000", 0, INT32_MAX, FIELD(session_ms_min),
@@ -55,15 +57,15 @@ static const struct config_entry entries[] = {
      FIELD(retention_check_interval_ms),
      .about = "How often the server looks for segments to delete."},
     {"log.retention.hours", CONFIG_INT, NULL, -1, INT32_MAX, FIELD(topic.retention_ms), HOURS,
-     .at_start = true, .about = "log.retention.ms in hours; can only be set at startup."},
+     .at_start = true, .about = "The initial log.retention.ms in hours."},
     {"log.retention.min.free.bytes", CONFIG_LONG, "-1", -1, INT64_MAX,
      FIELD(retention_min_free_bytes),
      .about = "The free disk space below which the default retention no longer waits for jobs; -1: "
               "a tenth of the disk, at most 10 GiB."},
     {"log.retention.minutes", CONFIG_INT, NULL, -1, INT32_MAX, FIELD(topic.retention_ms), MINUTES,
-     .at_start = true, .about = "log.retention.ms in minutes; can only be set at startup."},
+     .at_start = true, .about = "The initial log.retention.ms in minutes."},
     {"log.roll.hours", CONFIG_INT, NULL, 1, INT32_MAX, FIELD(topic.segment_ms), HOURS,
-     .at_start = true, .about = "log.roll.ms in hours; can only be set at startup."},
+     .at_start = true, .about = "The initial log.roll.ms in hours."},
     {"log.scrub.bytes.per.second", CONFIG_LONG, "4194304", 0, INT64_MAX,
      FIELD(scrub_bytes_per_second),
      .about = "The rate at which segments are scanned for corruption; 0 disables the scan."},
@@ -91,7 +93,7 @@ static const struct config_entry entries[] = {
      FIELD(transaction_max_timeout_ms),
      .about = "The longest transaction timeout that a producer may request."},
     {"transaction.state.log.min.isr", CONFIG_INT, "1", .fixed = true,
-     .about = "Cannot be set: it follows from the number of nodes."},
+     .about = "Cannot be set: it is a majority of the nodes."},
     {"transaction.state.log.replication.factor", CONFIG_SHORT, "1", .fixed = true,
      .about = "Cannot be set: it follows from the number of nodes."},
     {"transactional.id.expiration.ms", CONFIG_INT, "604800000", 1, INT32_MAX,

@@ -76,7 +76,8 @@ const struct config_entry topic_config_entries[] = {
     {"leader.replication.throttled.replicas", CONFIG_LIST, "",
      .about = "No effect: replication is not throttled."},
     {TOPIC_OWNER_SETTING, CONFIG_STRING, "", .unlisted = true,
-     .about = "The job whose events the topic holds. Only that job writes, and all is kept."},
+     .about = "The job whose events the topic holds. Only that job writes, and all is kept. "
+              "Changing it needs Alter on the cluster."},
     {"leat.schema.decode", CONFIG_BOOLEAN, "false", FIELD(schemas.decode), .unlisted = true,
      .about = "Whether produced values must reference a registered schema and also conform to it."},
     {"local.retention.bytes", CONFIG_LONG, "-2", -2, INT64_MAX,

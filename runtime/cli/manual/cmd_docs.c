@@ -63,7 +63,7 @@ static int print(const struct args *a, const struct manual *m, struct err *e)
     } else {
         buf_append_str(&text,
                        "`leat docs TERM` explains a term, an operator, a setting, an option or an\n"
-                       "error, or prints one of these pages, given by its name or its path:\n\n");
+                       "error, or prints one of these pages, given by its name or its path:\n");
         manual_contents(m, &text);
     }
     if (args_has(a, "--json")) {
@@ -96,7 +96,7 @@ const struct command command_docs = {
     .name = "docs",
     .arguments = "[TERM...]",
     .summary = "explain a term, operator, setting or error; print a guide",
-    .details = "Without TERM, lists the pages of the documentation. TERM is a page, a term of the "
+    .details = "Without TERM, lists the pages in their reading order. TERM is a page, a term of the "
                "glossary or its name in Kafka or Flink, an operator, a setting, an error class, or "
                "a command's option without its dashes. Anything else is searched for, in headings "
                "first. All of the text is embedded in the binary.",

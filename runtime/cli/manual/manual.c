@@ -63,22 +63,9 @@ static bool has_entries(const struct manual_piece *p)
 
 void manual_contents(const struct manual *m, struct buf *out)
 {
-    struct bytes last_dir = BYTES_LIT("");
-
-    for (size_t i = 0; i < m->n && is_content(&m->pieces[i]); i++) {
-        const struct manual_piece *p = &m->pieces[i];
-        const char *slash = strrchr(p->page, '/'), *name = slash != NULL ? slash + 1 : p->page;
-        struct bytes dir = bytes_of(p->page, (size_t)(name - p->page));
-
-        if (i > 0 && strcmp(p->page, p[-1].page) == 0)
-            continue;
-        if (!bytes_eq(dir, last_dir))
-            buf_printf(out, "\n%.*s\n", BYTES_FMT(dir));
-        last_dir = dir;
-        buf_printf(out, "  %-21.*s ", (int)strcspn(name, "."), name);
-        buf_append_cut(out, bytes_of(p->text, strcspn(p->text, "\n")), 54);
-        buf_append_byte(out, '\n');
-    }
+    for (const struct manual_piece *p = m->pieces; p < m->pieces + m->n; p++)
+        if (p->kind == PIECE_CONTENTS)
+            buf_append_str(out, p->text);
 }
 
 static void append_section(const struct manual *m, const char *term, struct buf *out)
@@ -91,13 +78,11 @@ static void append_section(const struct manual *m, const char *term, struct buf 
 static void append_glossary(const struct manual *m, const char *term, struct buf *out)
 {
     SCOPED(buf_deinit) struct buf storage = BUF_EMPTY;
-    const char *key = manual_normalize(term, &storage), *intro = "In `leat docs glossary`:\n";
+    const char *key = manual_normalize(term, &storage);
 
     for (const struct manual_piece *p = m->pieces; p < m->pieces + m->n; p++)
-        if (p->kind == PIECE_GLOSSARY && strcmp(p->key, key) == 0) {
-            buf_printf(out, "%s%s\n", intro, p->text);
-            intro = "";
-        }
+        if (p->kind == PIECE_GLOSSARY && strcmp(p->key, key) == 0)
+            buf_printf(out, "%s\n", p->text);
 }
 
 // Tests whether a link's anchor, such as "#late-records", has the letters and digits of `heading`.

@@ -13,6 +13,7 @@ enum piece_kind {
     PIECE_TEXT = 't',     // a paragraph or table row; `key` is the setting or error it describes
     PIECE_NAME = 'n',     // `key` is a name of `page`; `text` is an optional note to print first
     PIECE_GLOSSARY = 'g', // a glossary entry; `key` is one of its terms, after manual_normalize
+    PIECE_CONTENTS = 'c', // the list of all pages
     PIECE_MAN = 'm',      // the body of the man page `key`, such as "leat.lua.5"
 };
 
@@ -35,7 +36,7 @@ struct manual {
 int manual_open(struct manual *m, struct err *e) LEAT_CHECKED;
 void manual_deinit(struct manual *m);
 
-// Appends the manual's table of contents: a line for each page, grouped by directory.
+// Appends the manual's table of contents: a line for each page, beginning with the core path.
 void manual_contents(const struct manual *m, struct buf *out);
 // Appends the documentation of `term`: a stream operator, glossary entry, page, setting or error.
 void manual_look_up(const struct manual *m, const char *term, struct buf *out);

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Preformats the documentation for `leat docs`, so that the binary needs no Markdown parser.
 
-    typeset.py DOCS ALIASES OUT
+    typeset.py DOCS ALIASES TERMS OUT
 
-OUT is gzipped and contains the pieces described in manual.h: each page as 80-column text, the names
-of the pages, the glossary's entries, and the reference again as the bodies of two man pages. A
-table becomes a list with one item per row, because few tables fit in a terminal.
+OUT is gzipped and contains the pieces described in manual.h: each page as 80-column text, in the
+order of the index; the list of pages and their names; the entries of the glossary and of TERMS; and
+the reference again as the bodies of two man pages. A table becomes a list with one item per row,
+because few tables fit in a terminal.
 """
 
 import gzip
@@ -24,7 +25,8 @@ MANUALS = {
 BLOCK = re.compile(r"^```.*?^```|^#[^\n]*|^ *\S.*?(?=\n\n|\n```|\n?\Z)", re.M | re.S)
 INLINE = re.compile(r"(`[^`]+`)|\[((?:`[^`]*`|[^]`])+)\]\([^)]+\)|\*\*(.+?)\*\*")
 ITEM = re.compile(r"^ *(-|\d+\.) ", re.M)
-LOOKED_UP = ("setting", "class", "code", "metric", "`reason`")  # columns that index their rows
+# The columns that index their rows.
+LOOKED_UP = ("setting", "class", "code", "metric", "rule", "`reason`")
 
 
 class Block(NamedTuple):
@@ -106,8 +108,33 @@ def as_roff(b: Block) -> str:
     return macro + roff(b.text).replace("\n", "\n.br\n")
 
 
+def chapters(docs: Path) -> dict[str, list[str]]:
+    """Returns all pages: those of each section of the index, and then the others by directory."""
+    found: dict[str, list[str]] = {}
+    left = sorted(path.relative_to(docs).as_posix() for path in docs.rglob("*.md"))
+    for section in (docs / "README.md").read_text(encoding="utf-8").split("\n## ")[1:]:
+        title, _, text = section.partition("\n")
+        for page in re.findall(r"\]\(([^)#]+\.md)\)", text):
+            if page in left:
+                left.remove(page)
+                found.setdefault(title, []).append(page)
+    for page in left:
+        directory = page.rpartition("/")[0]
+        found.setdefault(f"More in {directory}/" if directory else "Index", []).append(page)
+    return found
+
+
+def contents(docs: Path, targets: dict[str, Piece]) -> Piece:
+    def line(page: str) -> str:
+        text = f"  {page.removesuffix('.md'):30} {targets[page].text.splitlines()[0]}"
+        return (text if len(text) < 80 else text[:76] + "...") + "\n"
+
+    return Piece("c", "", "", "", "".join(f"\n{title}\n" + "".join(map(line, pages))
+                                          for title, pages in chapters(docs).items()))
+
+
 def page_pieces(docs: Path) -> Iterator[Piece]:
-    for path in sorted(docs.rglob("*.md"), key=lambda p: (p.parent, p.name)):
+    for path in (docs / page for pages in chapters(docs).values() for page in pages):
         section = ""
         for b in blocks(path):
             section = b.text if b.kind == "heading" else section
@@ -130,59 +157,73 @@ def place(p: Piece) -> str:
     return f"`leat docs {p.page}`" + (f', section "{p.section}"' if p.section else "")
 
 
+def target_of(link: str, targets: dict[str, Piece], user: str) -> Piece:
+    """Returns the heading of a link that may lack ".md", or exits."""
+    found = targets.get(link) or targets.get(re.sub(r"#|$", r".md\g<0>", link, count=1))
+    return found or sys.exit(f"{user}: docs/ has no page or section {link}")
+
+
+def lines_of(text: str) -> list[str]:
+    return [line for line in text.splitlines() if line and line[0] != "#"]
+
+
 def page_names(targets: dict[str, Piece], aliases: str) -> Iterator[Piece]:
     """Yields the names by which `leat docs` finds each page: aliases, paths and base names."""
-    taken = set()
-    for name, *links in (line.split() for line in aliases.splitlines() if line and line[0] != "#"):
-        found = [targets.get(re.sub(r"#|$", r".md\g<0>", link, count=1)) for link in links]
-        if None in found:
-            sys.exit(f"alias {name}: docs/ has no page or section {links[found.index(None)]}")
-        first, *others = filter(None, found)
+    taken, removed = set(), []
+    for name, *links in map(str.split, lines_of(aliases)):
+        first, *others = (target_of(link, targets, f"alias {name}") for link in links)
         note = f'See the section "{first.section}" below.\n' if first.section else ""
         note += "".join(f"See also {place(other)}.\n" for other in others)
         taken.add(name)
-        yield Piece("n", first.page, "", name, fill(note, ""))
-    for page in (link for link in targets if "#" not in link):
+        yield (piece := Piece("n", first.page, "", name, fill(note, "")))
+        removed += [piece._replace(key=Path(name).name)] if "/" in name else []
+    pages = [link for link in targets if "#" not in link]
+    for page in pages:
         for name in sorted({page.removesuffix(".md"), Path(page).stem} - taken):
             yield Piece("n", page, "", name, "")
+    taken |= {Path(page).stem for page in pages}
+    yield from (piece for piece in removed if piece.key not in taken)
 
 
 def term_keys(cell: str) -> Iterator[str]:
-    """Yields the terms in a cell of the glossary table, normalized like manual_normalize does."""
-    for name in re.split(r"[,;]", re.sub(r"\(.*?\)|\b(similar|comparable) to ", "", cell)):
+    """Yields the terms in a list, normalized like manual_normalize does."""
+    for name in re.sub(r"\(.*?\)", "", cell).split(","):
         if key := " ".join(re.findall(r"[a-z0-9]+", name.lower())):
             yield key
 
 
-def glossary(docs: Path, targets: dict[str, Piece]) -> list[Piece]:
-    """Returns the glossary entries, keyed by leat's terms and then by other systems' terms."""
-    own: list[Piece] = []
-    foreign: list[Piece] = []
-    row = re.compile(r"^\|(.*)\|(.*)\|(.*)\| \[.*\]\((.*)\) \|$", re.M)
-    for *cells, link in row.findall((docs / "glossary.md").read_text(encoding="utf-8")):
-        term, meaning, elsewhere = map(plain, cells)
-        if link not in targets:
-            sys.exit(f"glossary entry {term}: docs/ has no page or section {link}")
-        lines = [meaning, *([f"Elsewhere: {elsewhere}."] if elsewhere else []),
-                 f"See {place(targets[link])}."]
-        text = as_text(Block("row", "\n".join(lines), term))
-        own += (Piece("g", "", "", key, text) for key in term_keys(term))
-        foreign += (Piece("g", "", "", key, text) for key in term_keys(elsewhere))
-    return list(dict.fromkeys(own + foreign))
+def glossary(docs: Path, terms: str, targets: dict[str, Piece]) -> Iterator[Piece]:
+    """Yields the entries of the glossary, and then those of the search terms, once for each name."""
+    def entry(term: str, meaning: str, link: str) -> str:
+        where = place(target_of(link, targets, f"term {term}"))
+        return as_text(Block("row", f"{plain(meaning)}\nSee {where}.", term))
+
+    row = re.compile(r"^\| \[(.*?)\]\((.*?)\) \| (.*) \|$", re.M)
+    own = {term: entry(term, meaning, link) for term, link, meaning
+           in row.findall((docs / "glossary.md").read_text(encoding="utf-8"))}
+    entries = list(own.items())
+    for names, link, *meaning in (line.split(" | ") for line in lines_of(terms)):
+        if not meaning and link not in own:
+            sys.exit(f"term {names}: the glossary has no entry {link}")
+        entries.append((names, entry(names.split(",")[0], meaning[0], link) if meaning
+                        else own[link]))
+    yield from dict.fromkeys(Piece("g", "", "", key, text) for names, text in entries
+                             for key in term_keys(names))
 
 
-def pieces(docs: Path, aliases: str) -> Iterator[Piece]:
+def pieces(docs: Path, aliases: str, terms: str) -> Iterator[Piece]:
     pages = list(page_pieces(docs))
     targets = link_targets(pages)
     yield from pages
     yield from page_names(targets, aliases)
-    yield from glossary(docs, targets)
+    yield from glossary(docs, terms, targets)
+    yield contents(docs, targets)
     for name, files in MANUALS.items():
         yield Piece("m", "", "", name, "".join(as_roff(b) + "\n" for file in files
                                                for b in blocks(docs / "reference" / f"{file}.md")))
 
 
 if __name__ == "__main__":
-    everything = pieces(Path(sys.argv[1]), Path(sys.argv[2]).read_text(encoding="utf-8"))
+    everything = pieces(Path(sys.argv[1]), *(Path(name).read_text("utf-8") for name in sys.argv[2:4]))
     fields = "".join(field + "\0" for piece in everything for field in piece)
-    Path(sys.argv[3]).write_bytes(gzip.compress(fields.encode(), mtime=0))
+    Path(sys.argv[4]).write_bytes(gzip.compress(fields.encode(), mtime=0))

@@ -10,18 +10,34 @@
 #include "runtime/base/buf.h"
 #include "runtime/jobs/dlq/parked_id.h"
 
-// The outcome of a retry, edit or skip for one failed record.
+// The outcome of a retry, edit or skip for one failed record. docs/reference/states.md is generated
+// from these comments.
 enum dlq_outcome {
-    DLQ_LEFT, // the bulk action ended before it reached the record
+    // Outcome `left`: The record is unchanged, because it does not contain the string to find, or a
+    // bulk action ended before it.
+    DLQ_LEFT,
+    // Outcome `cured`: The record was reprocessed. `behind` counts the unblocked records that ran,
+    // and `held_by` names one that then failed. If an operator had more than 100 late records in
+    // that batch, it also has `may_be_late`, which a task counts.
     DLQ_REPROCESSED,
-    DLQ_LATE,    // reprocessed, but late for an operator
-    DLQ_FAILED,  // retried, and failed again
-    DLQ_WAITING, // the action is stored, and the job has not retried the record yet
+    // Outcome `late`: The record was reprocessed, but was late for an operator.
+    DLQ_LATE,
+    // Outcome `failed`: The record failed again; see `class` and `message`.
+    DLQ_FAILED,
+    // Outcome `waiting`: The action is stored but the job has not performed it yet, or the record
+    // is now blocked by an earlier one.
+    DLQ_WAITING,
+    // Outcome `skipped`: The skip and its reason were stored.
     DLQ_SKIPPED,
+    // Outcome `edited`: The new value was stored.
     DLQ_EDITED,
-    DLQ_GONE,      // already reprocessed before the action
-    DLQ_OVERTAKEN, // not applied, because it would overwrite newer data
-    DLQ_UNDONE,    // its skip, or the edit with which it was reprocessed, is no longer in force
+    // Outcome `gone`: The record had already been reprocessed when the action reached it.
+    DLQ_GONE,
+    // Outcome `overtaken`: The record was not applied, because it would overwrite data from a later
+    // record.
+    DLQ_OVERTAKEN,
+    // Outcome `undone`: Its skip, or the edit with which it was reprocessed, is no longer in force.
+    DLQ_UNDONE,
     DLQ_OUTCOMES
 };
 

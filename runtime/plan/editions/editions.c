@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The differences between editions. Each has a test in tests/e2e/upgrade/edition_rules.py, and a
-// row in docs/jobs/editions.md.
+// The differences between editions. Each has a test in tests/e2e/upgrade/edition_rules.py.
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/expr/expr.h"

@@ -4,11 +4,13 @@
 
     docs.py [--prefix DIR] [-k PAGE]
     docs.py --print PAGE.md      prints the page as a script
+    docs.py --count              prints the words of each part of the manual
     docs.py --check-budgets      checks only the word budgets, at once and without a build
     docs.py --write-budgets [PAGE.md...]  sets the budgets of these pages, or of all, to their sizes
 
 Each hand-written page has a budget of words in docs.budgets. A commit may raise one if its message
-gives the reason. README.md and each release in CHANGELOG.md have fixed limits instead.
+gives the reason. README.md and each release in CHANGELOG.md have fixed limits instead. So has the
+core path, which is the first section of docs/README.md.
 
 Without --prefix, the build in LEAT_BUILD (by default build/release) is installed into a temporary
 directory with a space in its name. Each page is run from top to bottom in one shell, in its own
@@ -32,7 +34,9 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections import Counter
 from collections.abc import Callable
+from itertools import pairwise
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -44,6 +48,10 @@ PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("exam
 BUDGETS = Path(__file__).resolve().with_suffix(".budgets")
 README_WORDS_MAX = 700
 RELEASE_WORDS_MAX = 800
+CORE_WORDS_MAX = 16000
+CODE_OR_LINK = re.compile(r"```.*?```|`[^`\n]*`|\[[^]]*\]\([^)]*\)", re.S)
+ADVANCED = re.compile(r"\b(?:shard|replicat|edition|cluster)\w*", re.I)
+OLDER = re.compile(r"\b(?:0\.[123]\.0(?!\.)|(?:leat|release) 0\.[123]|editions?\s+(?:= )?[234])\b", re.I)
 GENERATED = "<!-- Written by `make docs`"
 PART = re.compile(r"^<!-- given: (?P<given>.*?) -->$|^```(?P<kind>\w*)\n(?P<text>.*?)^```\n"
                   r"(?:\n```text\n(?P<shown>.*?)^```$)?", re.M | re.S)
@@ -150,6 +158,56 @@ def budget_failures(pages: dict[str, str], budgets: dict[str, int]) -> list[str]
                        for name, text, limit in fixed if len(text.split()) > limit]
 
 
+def core_path(index: str) -> list[str]:
+    first_section = index.split("\n## ")[1]
+    return [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", first_section)]
+
+
+def word_counts() -> dict[str, int]:
+    counts: Counter[str] = Counter()
+    core = core_path((ROOT / "docs/README.md").read_text())
+    parts = {"develop": "developers", "diagnostics": "catalogue of diagnostics",
+             "problems": "catalogue of diagnostics", "reference": "generated reference"}
+    for page in ROOT.glob("docs/**/*.md"):
+        words = len(page.read_text().split())
+        counts["core path"] += words * (page.relative_to(ROOT).as_posix() in core)
+        counts[parts.get(page.parent.name, "users, with the core path")] += words
+    return counts
+
+
+def outline_failures(pages: dict[str, str]) -> list[str]:
+    """Checks that the core path can be read by itself, and that one page has the older releases."""
+    core, failures = core_path(pages["docs/README.md"]), []
+    if (words := sum(len(pages[name].split()) for name in core)) > CORE_WORDS_MAX:
+        failures.append(f"the core path has {words} words, and a fixed limit of {CORE_WORDS_MAX}")
+    for name, following in pairwise(core):
+        link = os.path.relpath(following, os.path.dirname(name))
+        if not re.search(rf"^Next: \[.*\]\({re.escape(link)}\)\.\n\Z", pages[name], re.M):
+            failures.append(f"{name} must end with `Next: [TITLE]({link}).`")
+    failures += [f"{name} is on the core path, and may mention '{word}' only in a link"
+                 for name in core for word in ADVANCED.findall(CODE_OR_LINK.sub("", pages[name]))]
+    return failures + [f"{name} mentions '{words}': move that to docs/older-releases.md"
+                       for name, text in pages.items() if name.startswith(("docs/", "examples/"))
+                       and not name.startswith(("docs/older-releases", "docs/develop/"))
+                       for words in OLDER.findall(text)]
+
+
+class Outline(unittest.TestCase):
+    def test_the_manual_has_its_outline(self) -> None:
+        failures = outline_failures(hand_written_pages())
+        self.assertFalse(failures, "\n" + "\n".join(failures))
+
+    def test_each_fault_is_detected(self) -> None:
+        good = {"docs/README.md": "# Index\n## Path\n[a](a.md) [b](b.md)\n## More\n[c](c.md)",
+                "docs/a.md": "See [shards](c.md).\n\nNext: [B](b.md).\n", "docs/b.md": "The end.",
+                "docs/c.md": "Shards on 127.0.0.1.", "docs/older-releases.md": "leat 0.2.0"}
+        self.assertEqual(outline_failures(good), [])
+        for name, text in (("a", "Next: [C](c.md).\n"), ("b", "With shards."),
+                           ("b", "word " * CORE_WORDS_MAX), ("c", "Since 0.3.0."),
+                           ("c", "In edition 4.")):
+            self.assertEqual(len(outline_failures({**good, f"docs/{name}.md": text})), 1, text)
+
+
 class Budgets(unittest.TestCase):
     def test_each_page_is_within_its_budget(self) -> None:
         failures = budget_failures(hand_written_pages(), read_budgets())
@@ -239,11 +297,15 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(add_help=False)
     parser.add_argument("--prefix", type=Path)
     parser.add_argument("--print", type=Path)
+    parser.add_argument("--count", action="store_true")
     parser.add_argument("--check-budgets", action="store_true")
     parser.add_argument("--write-budgets", type=Path, nargs="*")
     chosen, sys.argv[1:] = parser.parse_known_args()
     if chosen.write_budgets is not None:
         write_budgets(chosen.write_budgets)
+        sys.exit()
+    if chosen.count:
+        print("\n".join(f"{words:7} {part}" for part, words in sorted(word_counts().items())))
         sys.exit()
     if chosen.check_budgets:
         sys.exit("\n".join(budget_failures(hand_written_pages(), read_budgets())) or None)

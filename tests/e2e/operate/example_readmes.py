@@ -54,7 +54,7 @@ class Examples(unittest.TestCase):
 
     def test_each_is_listed(self) -> None:
         listed = re.findall(r"\((\w+)/README.md\)", (ROOT / "examples/README.md").read_text())
-        self.assertEqual(listed, sorted(p.parent.name for p in ROOT.glob("examples/*/README.md")))
+        self.assertCountEqual(listed, [p.parent.name for p in ROOT.glob("examples/*/README.md")])
 
     def test_each_prints_a_result(self) -> None:
         for readme in sorted((ROOT / "examples").glob("*/README.md")):

@@ -209,8 +209,10 @@ class Rules(unittest.TestCase):
         self.assertEqual({case[0] for case in CASES} | set(ELSEWHERE), set(SINCE))
         for rule, script in ELSEWHERE.items():
             self.assertIn(rule, (ROOT / script).read_text())
+        manual = (ROOT / "docs/reference/editions.md").read_text()
         for rule, since in SINCE.items():
-            self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+            section = manual.split(f"## Edition {since}\n")[1].split("\n## ")[0]
+            self.assertIn(f"| `{rule}` |", section)
 
     def test_a_rejected_record_blocks_its_key_from_edition_5_on(self):
         body = 'from "in" { schema = schema "s" { x = "number" } } :to "out"'
