@@ -6,6 +6,12 @@
 // a row of a WITHOUT ROWID table overflows from a quarter of a page on, and then costs twice the
 // time and space. Pages are therefore small only if all that the job stores is declared as narrow,
 // and the previous version has no such rows.
+//
+// A small page may be smaller than a sector. Like every append to a WAL, that relies on SQLite's
+// "powersafe overwrite": a power cut does not change bytes outside of a write. Without that
+// assumption SQLite would log both pages of a sector (pagerWriteLargeSector) and pad each commit
+// (walFrames), which costs more than pages of 4 KiB. A standby's redo of byte ranges assumes the
+// same at either size, and its checksums detect a violation.
 #ifndef LEAT_PROJECTIONS_PAGE_SIZE_H
 #define LEAT_PROJECTIONS_PAGE_SIZE_H
 

@@ -13,6 +13,17 @@
 // rows. If a find fails, the units of `find_all` and `stored_units` are dirty.
 //
 // All strings and arrays are in the compiler's arena. Names are unquoted.
+//
+// No stage needs the old state of the database, and SQLite evaluates every expression:
+//
+//   row         joins, filters and subqueries. Before- and after-images are joined through the
+//               current tables to an anchor table, and the rows of the anchors found are recomputed
+//   group       GROUP BY, DISTINCT and set operations. Before-images are subtracted from the
+//               totals, and after-images are added
+//   partition   window functions and top-N. The partitions of the images are recomputed
+//
+// Changes to several tables cannot hide each other: on any path from an anchor row, the rows up to
+// the nearest changed one are unchanged, so the join from that row's image arrives.
 #ifndef LEAT_PROJECTIONS_VIEWS_VIEW_STAGE_H
 #define LEAT_PROJECTIONS_VIEWS_VIEW_STAGE_H
 

@@ -9,6 +9,15 @@
 //   serving     yes       yes                   once loaded     yes
 //
 // A replicated broker starts as a follower of nobody. Any other broker always serves.
+//
+// Stepping down fails every request, coordinator write and marker that waits for a high watermark.
+// Copying begins only after that, because the next leader's records could otherwise move the
+// watermark past a waiting request and acknowledge it. Coordinators respond only below the high
+// watermark, so no client knows a generation, epoch or outcome that a new leader lacks.
+//
+// Java's admin client sends changes of settings, quotas and ACLs to any node. A follower therefore
+// commits a barrier to bring its metadata up to date, and then runs the ordinary handler, whose
+// proposals go to the leader (api/role_dispatch.c).
 #ifndef LEAT_BROKER_BROKER_ROLE_H
 #define LEAT_BROKER_BROKER_ROLE_H
 

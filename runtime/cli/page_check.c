@@ -3,6 +3,21 @@
 // A cache of the server's page checksums for each open database, filled in ranges on demand. A page
 // that differs from the cache may have been checkpointed since, so its range is fetched again. The
 // reader's transaction keeps the page from changing meanwhile, so a second mismatch is damage.
+//
+// Commands such as `leat query` open an owner's files in a process that has no checksums. They need
+// no code for the check, since the guard's VFS passes each database and each page's checksum here.
+// One GET /v1/scrub/checksums covers 16 MiB of a database, and also gives the CRC-32C of
+// `versions`. A frame of the WAL is checked by SQLite's frame checksum, also in `leat backup`,
+// because the scrub reads no WAL.
+//
+//   the owner's server             these commands             leat backup
+//   runs                           warn of a damaged page     fails after a scrub that finds
+//                                  that they read, and of     damage, or at a damaged frame
+//                                  a damaged `versions`
+//   has stopped with `checksums`   compare the whole copy,    compares the whole copy, and fails
+//                                  and warn of damage
+//   was killed, has stopped at     warn that the copy was     warns, and lists the copy in
+//   level 1, or gives none         not compared               `not_compared`
 #include "runtime/cli/page_check.h"
 
 #include <limits.h>

@@ -6,6 +6,11 @@
 //
 // A delayed message makes its sender seem behind, and never ahead. The estimate is therefore the
 // highest reading of a short window.
+//
+// Raft's greetings carry the wall time. An elected node whose clock is wrong copies records until a
+// member can take over, but its broker keeps following, so it neither dates events nor applies
+// retention (control: trust_any_clock). A leader whose clock jumps hands over at its next tick. It
+// serves until then, and for as long as no member can take over.
 #ifndef LEAT_CLUSTER_CLOCK_COMPARISON_H
 #define LEAT_CLUSTER_CLOCK_COMPARISON_H
 

@@ -3,6 +3,26 @@
 // The leader's links to its followers: log matching by leader epochs (KIP-101, KIP-279), and
 // round-robin sending within a sliding window. Only a `synced` frame of the current link counts as
 // evidence of what a follower has.
+//
+// A changed watermark goes with the next records, or with the next tick of 25 ms. A link without
+// progress is replaced after two election timeouts. If Raft still hears the node, the limit is four
+// timeouts and doubles each time, up to 64.
+//
+// A follower discards a partition and copies it again (a *reset*) if the copy is damaged, or ends
+// below the leader's start or compacted offset. An emptied copy looks whole, so the leader orders a
+// reset only after the committed set excludes the node. A reset moves the files to damaged/ if they
+// are damaged, or may hold records that the leader lacks. Truncated batches are kept in the
+// partition's newest four files *.truncated, unless the disk is full.
+//
+// The leader begins no compaction of a partition until a follower that is catching up has been sent
+// all below the watermark. After a reconnect, a copy that ends below the compacted offset continues
+// if this leader made it and has not compacted the partition since. A new leader resets the copy,
+// because each node compacts on its own.
+//
+// A partition that is damaged on the leader is not replicated, and the followers' copies stay as
+// they are. If every member has some damage, the leader repairs the others' partitions from its
+// own, and then hands over. A node that was outside the set when the damage was found cannot enter
+// meanwhile, since it may lack records that the leader cannot read.
 #include "runtime/base/minmax.h"
 #include "runtime/cluster/lead_internal.h"
 

@@ -6,6 +6,35 @@
 // the watermarks. So they wait for the committed set and for a proposed one (KIP-497). Under load,
 // a node outside both would hardly ever reach all watermarks at the same moment. They therefore
 // begin to wait for it first, and it is proposed once it has reached them.
+//
+// A new leader proposes the unchanged set under its epoch, which tells clients where to go. A sole
+// voter proposes itself alone: that is how a cluster is formed or recovered. Changes are proposed
+// one at a time, and repeated until they are committed. A member leaves for the first of these
+// reasons, but never if fewer than a majority of the voters would remain:
+//
+//   reason                                       it leaves
+//   its copy is damaged, or less than reported   at once
+//   its connection has failed                    at once
+//   Raft has not heard it for half a timeout     once a frame waits for it, or a timeout later
+//   frames wait for it without progress          after lag_timeout; one election timeout more
+//                                                while it describes its partitions
+//   it makes progress, but stays behind          at 50 times lag_timeout
+//   its disk is full, or it is being removed     at once
+//
+// A voter is *current* when it lacks only records of the last lag_timeout. It may then enter, but
+// after leaving in the same epoch it must stay current for STABLE_MS. If the set is too small, or a
+// late member cannot leave, it need not be current.
+//
+// The leader hands over to the most current healthy member for the reasons below. Without such a
+// member it continues to lead.
+//
+//   - An operator asks, or the leader is being removed.
+//   - One of its partitions is damaged, or a member shows committed records that it lacks.
+//   - Its clock is wrong.
+//   - Its disk is full, a write hangs or fails, or its disk has been behind all other members for
+//     1 s. The pause of a backup does not count.
+//   - It has a stopped replica or lacks code that loads, and another member can run all of its
+//     jobs and more (server/job_coverage.h; control: sick_owner_stays).
 #include "runtime/base/minmax.h"
 #include "runtime/cluster/lead_internal.h"
 

@@ -15,6 +15,15 @@
 //
 // Unless two disks have failed, one of any two members has all acknowledged records. Each successor
 // has more than its predecessor, so the handovers end.
+//
+// A leader sends the frame `trust` once a follower has all that a member must have. That process
+// then takes over without delay for as long as it runs. A copy is ahead by its last epoch, and then
+// by its end. A member whose own copies need a reset does not count as ahead.
+//
+// While a node compares, it changes neither the set nor a watermark, and its broker follows. If it
+// can reach no member, it reports the problem `no-leader`. After a power cut, the surplus is
+// usually only unacknowledged records, and costs one or two more handovers. Nodes of release 0.2.0
+// neither send `trust` nor compare.
 #include "runtime/cluster/lead_internal.h"
 
 enum {

@@ -17,6 +17,18 @@
 // A node without a leader claims nothing, so its lease only shows that it would notice one. Raft
 // itself forgets a silent leader. Two timeouts are the longest that a follower waits for a leader,
 // so a lease rarely lapses unless there is an election anyway.
+//
+// While the lease has lapsed, the node counts as a follower that knows no leader: requests for the
+// leader wait, and jobs continue. A renewal in that time costs no takeover. When the lease expires,
+// 5 s later, HTTP responds with 503 to every credential but the local admin token, streams end,
+// Kafka connections are closed, and the jobs are given up. So the lease bounds how long a node
+// serves old data (control: lease_never_lapses). No write depends on it, because the epoch fences
+// those.
+//
+// If only other files hang or fail, such as a job's database, Raft continues. The leader then hands
+// over once the lease finds its disk sick, but not within 3 s of its election. On a frozen file
+// system, the broker's loop can itself block in an append. It then cannot close its connections,
+// and their clients move after their own request timeout.
 #ifndef LEAT_CLUSTER_LEASE_RENEWAL_H
 #define LEAT_CLUSTER_LEASE_RENEWAL_H
 

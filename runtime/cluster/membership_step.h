@@ -12,6 +12,29 @@
 //                                     an empty directory has its address     CLUSTER_NODE_INVITED
 //   replaced  record, and an invitation at its address                       CLUSTER_NODE_REMOVED
 //   leaving   none          present   it has left the in-sync set            removing it from Raft
+//
+// Nodes talk to the leader by *hellos*: JSON requests on the peer port, which is open before the
+// broker, since a new directory needs its number first. The rules, and what they prevent:
+//
+//   1. A cluster forms only when all peers answer, and list the same peers (membership_open.c).
+//      Two clusters could form otherwise, or an empty one beside a server with data.
+//   2. It forms with one voter, and the others join like any later node, so there is one way to
+//      join. The set must be a majority of the founders, or one copy could acknowledge a record.
+//   3. An empty directory gets a new number. It would otherwise vote twice in a term, and count as
+//      a member of the set.
+//   4. A learner votes only when it could enter the set, and a voter is removed only after it has
+//      left the set. The majority would otherwise rise above the set for the time of a copy.
+//   5. A directory with an older incarnation is refused (control: accept_stale_directory), since a
+//      restored node has forgotten its votes and records. The incarnation is in the file `node`, so
+//      that a start can tell that raft.db is lost.
+//   6. An incarnation ends only once the cluster has recorded it, and a refusal is stored. A stale
+//      copy would otherwise catch up by restarting.
+//   7. A follower that for a whole timeout denies entries which it has confirmed in this term runs
+//      on an old copy of its directory. libraft would never send them again, so the leader refuses
+//      that directory for good.
+//   8. A recovered directory (forced_recovery.h) has a new inner cluster id. A node that has had a
+//      leader within four timeouts refuses it (control: recovery_expels_majority), and any other
+//      node is expelled by it.
 #ifndef LEAT_CLUSTER_MEMBERSHIP_STEP_H
 #define LEAT_CLUSTER_MEMBERSHIP_STEP_H
 

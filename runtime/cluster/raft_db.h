@@ -15,6 +15,11 @@
 //
 // The file and its WAL keep spare room, so that elections and changes of the in-sync set still
 // succeed on a full disk. One thread at a time may use it.
+//
+// The spare room is 512 KiB in each, and does not help on a copy-on-write file system.
+//
+// Every read checks the CRC-32C of its entry or snapshot. After a mismatch the node refuses to
+// start, and advises emptying its directory. The term and the vote have no checksum.
 #ifndef LEAT_CLUSTER_RAFT_DB_H
 #define LEAT_CLUSTER_RAFT_DB_H
 

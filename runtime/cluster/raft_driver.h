@@ -9,6 +9,23 @@
 // is sent: the driver forgets its state as in a crash, and soon starts again from the storage.
 //
 // The network must deliver the messages from one node to another in order, or not at all.
+//
+// A follower sends its proposals to the leader. Delivery pauses while 256 entries or 16 MiB wait to
+// be applied; the last entry or snapshot may exceed that size. After a failed write the driver
+// starts again one heartbeat later, so a leader steps down. A snapshot that cannot be stored is
+// only logged, and tried again after 10 s.
+//
+//   election timeout   500 ms by default, randomized up to twice that; with pre-vote
+//   heartbeat          100 ms, or a fifth of a shorter timeout
+//   snapshot           every 1,000 entries, of which 200 stay; at most 240 MiB
+//
+// Every log begins with a snapshot. The node that forms a cluster takes it from its own meta.db,
+// which is how a single server's topics and users reach the others. A configuration changes by one
+// node at a time. While a voter is silent, the only changes are to drop a silent node, or to move a
+// node to another address.
+//
+// The build accepts only libraft 0.22.1. Before you move to another version, check the workarounds
+// in libraft/raft_stepping.c and the assumptions in libraft/libraft_probe.c again.
 #ifndef LEAT_CLUSTER_RAFT_DRIVER_H
 #define LEAT_CLUSTER_RAFT_DRIVER_H
 

@@ -12,6 +12,17 @@
 //   3 proposal   a command that the leader is to append
 //
 // Both ends send a greeting first, and then one with every heartbeat. Other types are skipped.
+//
+// The credentials have the ids of the cluster and the directory, and the last committed entry. A
+// node that membership refuses is disconnected at its next greeting. A connection that is silent
+// for two timeouts is dialed again. While a node cannot be reached, every other attempt goes to the
+// address at which it has last answered a hello, so that nodes which have all moved find each
+// other.
+//
+// When the leader's port refuses a connection, or another process answers there, its followers do
+// not wait for the timeout. They ask for pre-votes after 5 ms, and 50 ms later for each voter with
+// a lower number. A false alarm changes no term, because a node that still hears the leader denies
+// the pre-vote.
 #ifndef LEAT_CLUSTER_RAFT_NETWORK_H
 #define LEAT_CLUSTER_RAFT_NETWORK_H
 

@@ -9,6 +9,21 @@
 //
 // Everything runs on the replica's loop unless it says otherwise. Carrying out an effect never
 // steps a state machine again, so each shell needs only one list of effects.
+//
+// A node opens all partitions that have files when it starts, and keeps them open, because
+// watermarks are only in memory. A partition that was never used gets no files on any node. Work
+// that may wait goes to one of 16 workers: reads from the disk and reset points (one at a time for
+// each follower), a follower's slow writes, and the waits of a change of role. A frame has up to 1
+// MiB. Three cases need care:
+//
+//   - A partition that has files but cannot be opened counts as damaged, never as empty. On a
+//     follower, the reset moves its directory to damaged/. A reset also recreates a directory that
+//     was removed.
+//   - The leader verifies the checksums of all batches but its own unacknowledged ones before it
+//     sends them. Otherwise a follower would refuse a damaged batch for ever, and the leader would
+//     never hand over.
+//   - A follower with a full disk first gets one frame without batches for each partition, so that
+//     it learns the new starts and can free space.
 #ifndef LEAT_CLUSTER_REPLICA_INTERNAL_H
 #define LEAT_CLUSTER_REPLICA_INTERNAL_H
 

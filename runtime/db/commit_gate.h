@@ -10,6 +10,19 @@
 // A gate lasts for one term of ownership. Once it has failed it confirms nothing more, and tickets
 // that were confirmed stay so. A NULL gate stands for a directory that is not replicated: every
 // function accepts it, and every ticket is confirmed. Any thread may call any function.
+//
+//   effect                                 waits for the commit    in
+//   claiming outputs, and the first step   that opened the job     engine/job_gate.h
+//   outputs and dead letters               of their step           engine/output/relay.c
+//   requests of HTTP sinks                 of the step or action   engine/sinks/job_sinks.h
+//   the lag group, deleting outbox rows    of the offsets          engine/input/input_confirm.c
+//   advancing a PostgreSQL slot            of the spool            connect/postgres/pg_session.h
+//   responses to actions, lists of parked  that is newest          http/confirmed_responses.h
+//     records, ?confirmed=1
+//
+// No request of an HTTP sink starts while any commit has been unconfirmed for a second. A job that
+// ends waits up to 1.5 s for the confirmation of its last outputs, since a version that is replaced
+// may never run again.
 #ifndef LEAT_DB_COMMIT_GATE_H
 #define LEAT_DB_COMMIT_GATE_H
 

@@ -16,6 +16,11 @@
 //
 // Pages are read through the keeper's handles. A descriptor of our own would drop the process's
 // POSIX locks on the file when it is closed.
+//
+// A writer that never pauses waits for the shipper when its WAL has twice the usual size and holds
+// eight commits like the last. It gives up when the shipper has not advanced for 0.5 s, and the WAL
+// then grows. At 512 MiB no transaction begins, and the job waits with the reason
+// `replication-behind`. A commit of another program is shipped like one of leat's.
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -4,6 +4,15 @@
 // written to one database and to its WAL, and checks every page that any connection of this process
 // reads from them. A page that differs fails with SQLITE_IOERR_DATA, and is reported to the
 // capture. Any thread may call these functions.
+//
+// The replica is then deposed, withdraws from the election, and rebuilds its copy. The guard also
+// notices a database that is shorter than it was, or that was removed or replaced without
+// db_capture_forget. A seed and a migrated database have no checksums at first, so each of their
+// pages is trusted when it is first read.
+//
+// The checksums take 4 bytes for each page and WAL frame, and twice that for a moment at a takeover
+// or a stop. Callgrind counts 1,200 to 1,500 instructions for each page that is checked or noted.
+// That is 0.25 % of a replicated job that sums 30,000 records by 20,000 keys (preset `crash`).
 #ifndef LEAT_DB_DB_PAGE_GUARD_H
 #define LEAT_DB_DB_PAGE_GUARD_H
 

@@ -3,6 +3,9 @@
 // Support for resident state: packed blocks, and timers and sessions without index rows. Such state
 // is not a cache. It stays in memory as a whole, and can leave only after it has been spilled: by a
 // flush, or by the operator's `spill` if it is too large to load. Both write a slice at a time.
+//
+// Steps stay small while the excess is spilled. A job without records spills between steps, which
+// advances no watermark. Jobs with large resident state load it one at a time.
 #ifndef LEAT_ENGINE_STATE_BLOCKS_H
 #define LEAT_ENGINE_STATE_BLOCKS_H
 

@@ -5,6 +5,20 @@
 // the rest. Any thread may call these functions, and only lease_stop and lease_free block.
 //
 // A single server has nobody to give way to, and uses its lease only to report a hanging disk.
+//
+// With --replicate, the contact that renews the lease is the session in each job's group; in a
+// cluster it is Raft (cluster/lease_renewal.h). A process with a sick disk leaves each group that
+// has a healthy member, without waiting for its replicas (control: sick_owner_stays), and a
+// cluster's leader hands over.
+//
+// The thread looks at the running writes and syncs (base/disk_calls.h) every 100 ms. It times
+// single calls, so a long step or a backup's pause is not a hanging disk. Reads are not timed. A
+// call hangs after 10 s, or after the session timeout or four election timeouts if that is longer.
+// The probation after a recovery is 2 s at first, and at most 5 minutes.
+//
+// The probe writes and syncs 256 KiB in a file without a name. One byte of it is also rewritten
+// every 2 s, because a frozen file system can block a job in a store to a mapped page. A single
+// server with the embedded broker has no probe, so an idle one notices a hang at its next write.
 #ifndef LEAT_IO_LEASE_H
 #define LEAT_IO_LEASE_H
 

@@ -3,6 +3,8 @@
 // The server's side of one TLS connection, or either side of one between peers, without I/O:
 // ciphertext goes in and comes out as bytes.
 // One thread at a time may use a session. After any error but LEAT_EAGAIN it can only be freed.
+//
+// Kernel TLS is not used: records are read into buffers anyway, so sendfile would save no copy.
 #ifndef LEAT_IO_TLS_SESSION_H
 #define LEAT_IO_TLS_SESSION_H
 

@@ -26,6 +26,16 @@
 //
 // Release 0.2.0 would append without updating the witness, so there is one only from the feature
 // level that excludes that release. Without it, the file is compared with the batches.
+//
+// A raised epoch would make a copy seem ahead, or equal to other records. A start therefore also
+// marks a copy as damaged if its epochs decrease or exceed the term in raft.db. The witness has the
+// newest 40 epochs, and a checksum of the older ones. It costs one more fdatasync on a flusher in
+// each epoch in which the partition is written (control: witness_nosync).
+//
+// Without a witness, the file is rebuilt if it has a later epoch than the first or last batch of an
+// entry, and a last batch that is raised to a term which the node has seen passes. A start does not
+// read earlier batches below the checkpoint. The file gives their epochs, so a change in one of
+// them does not make the copy seem ahead.
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"

@@ -8,6 +8,9 @@
 //
 // Only the framing and the checksum of a batch count: records that are malformed under a right
 // checksum are the same in every copy.
+//
+// A job, a Fetch, a search, the cleaner or the scrubber may meet the damage. It does not count if a
+// truncation, reset or compaction has changed the files meanwhile.
 #ifndef LEAT_LOG_READ_DAMAGE_H
 #define LEAT_LOG_READ_DAMAGE_H
 

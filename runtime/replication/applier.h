@@ -5,6 +5,34 @@
 // `base` after it has synced the files. A takeover is the same, followed by applier_promote.
 //
 // After the outcome RESTART or STOP, an applier can only be closed.
+//
+// Redo. The applier keeps up to 8 MiB of a shipment in memory, and the rest in shipment.tmp. At the
+// trailer it writes the pages, sets the lengths and deletes unlisted databases. A change must name
+// a page that the trailer lists, and a name cannot contain a path. A standby syncs and moves `base`
+// once a minute. After 32 MiB of writes it does so as often as once a second, since a takeover has
+// to sync what is dirty.
+//
+// A copy that is closed in order gets a *stamp* in `base`: a hash of its files' inodes, sizes and
+// modification times. The next start skips the scan if the stamp still matches, and the stored
+// checksums (checksums_file.h) add up to the trailer's. The stamp is removed before the first
+// write. That file needs feature level 2, so at level 1 every start scans the copy.
+//
+// An owner of release 0.2.0 has no page guard, and may ship damaged images. So the applier writes
+// no image to a file that already matches the shipment's trailer (control: apply_damaged_image). If
+// such an image differs from its page, the applier scans the file: a damaged copy is rebuilt, and a
+// good one can take over.
+//
+// Rebuilds. After a mismatch the applier warns, renames the databases, their WALs and `versions` to
+// NAME.discarded, and reads the last snapshot. `base` keeps the offset -1 until the result has
+// verified, so an interrupted rebuild starts again and does not replace the discarded files. There
+// is one generation of them. A copy that was only outdated is deleted once its replacement has
+// verified, and a damaged one stays until the next rebuild. Checksums are compared after a shipment
+// is applied, so a copy that is set aside because of a wrong shipment contains that shipment. If
+// two rebuilds in a row fail their checksums, the replica stops with `log-damaged`.
+//
+// Two harmless events also fail a checksum, and cost a rebuild: an owner dies after deleting an old
+// version whose deletion was not confirmed, or an old owner completes a file that an interrupted
+// takeover has deleted as incomplete.
 #ifndef LEAT_REPLICATION_APPLIER_H
 #define LEAT_REPLICATION_APPLIER_H
 

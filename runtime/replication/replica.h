@@ -15,6 +15,110 @@
 //
 // The roles HANDING_OVER and DEPOSED last until replica_release. To shut down, call replica_close,
 // follow the table until the role is CLOSED, and call replica_free.
+//
+// DESIGN. Each shard of a job has one directory and one *state log*; a job without shards is one
+// shard. The *owner* runs the job, and appends the changes of its directory to the log. A *standby*
+// applies them to a copy. A *shipment* is the difference between two committed states of the
+// directory, and ends with a *trailer*. A commit is *confirmed* once the backend has durably
+// accepted the shipment that contains it.
+//
+//   job -- commit --> WAL --> capture --> shipper --> state log --> applier --> NAME.db.standby
+//    |                                       |                         |
+//    +- outputs, slots, responses <-- gate <-+ confirmed               +--> base
+//
+//   - Changes are physical: byte ranges of SQLite pages. They cover every table and feature, and
+//     need no determinism. Writing a range twice does no harm, so redo can start anywhere earlier,
+//     even on a torn page. Whole pages would be larger. SQL statements, or running the job on every
+//     standby, would need the same results from every release, and pages for the first copy.
+//   - One log carries all databases of the directory, and `versions`. Each prefix of the log is
+//     then a state that a crash could have left, and a takeover is ordinary crash recovery.
+//   - Steps commit locally, and only their effects wait, so a step does not wait for the network.
+//   - The log is truncated after snapshots, and never compacted, because a later record does not
+//     repeat the ranges of an earlier one.
+//   - A standby does not open its copy, and forwards requests, because SQLite cannot read a file
+//     whose pages change underneath it.
+//
+// RULES, each with its negative controls in brackets, and what would happen without it:
+//
+//    1. No external effect precedes the confirmation of its commit [publish_unconfirmed,
+//       pg_confirm_unreplicated]. An output or a deleted outbox row would outlive the commit that a
+//       takeover discards.
+//    2. A WAL is checkpointed only when all of it is confirmed [early_checkpoint]. The database
+//       file would hold pages that the log never overwrites.
+//    3. `base` moves only after the files are synced [early_base]. After a power cut, redo would
+//       skip changes that the files lack.
+//    4. Every start trusts the log, and deletes the WALs [takeover_keeps_wal]. Unconfirmed commits
+//       would return, on top of another owner's pages.
+//    5. A shipment is applied only after its trailer was read [apply_unfinished]. The copy would
+//       hold half of a commit that was never confirmed.
+//    6. A takeover reads to the end that the log's leader reports after the fence. The new owner
+//       would miss a confirmed shipment.
+//    7. A directory without `base` is a seed, and is never overwritten. Turning on replication
+//       could delete the only copy.
+//    8. A shard that has run before never begins an empty log. A process without the files would
+//       answer with wrong totals, and lock the real state out.
+//    9. The log is truncated only to the start of its last complete snapshot [early_truncation]. A
+//       new copy could not be built.
+//   10. A copy is used only if its checksums match the trailer [no_checksum]. A tool that opens a
+//       crashed owner's file would checkpoint unconfirmed commits into it, unnoticed.
+//   11. The owner checks every page that it reads, against checksums that the applier has handed
+//       over [no_page_guard, forget_checksums]. A flipped bit would be served, and the next change
+//       of its page would fail the checksum of every copy.
+//   12. Every copy is scrubbed, and a damaged one is rebuilt [no_standby_scrub,
+//       trust_damaged_copy]. A standby would be found useless only when it is needed.
+//   13. A rebuild that has not verified never replaces the copy that was set aside [discard_twice].
+//       A damaged log would destroy the last good copy.
+//
+// TAKEOVER. A new owner fences the log, applies it to the end, deletes incomplete files and stray
+// WALs, writes `versions`, syncs, gives the files their real names and moves `base`. With a
+// standby, that work does not depend on the size of the state. It also ends the PostgreSQL sessions
+// of earlier owners (witnessed_terms.h; controls: pg_spare_deposed, trust_stored_terms). An owner
+// that is revoked finishes its step, has it confirmed, checkpoints and only then releases the
+// shard. An owner that loses its assignment fails the gate at once, and recovers as after a crash.
+//
+// DAMAGE. No fault of one disk changes committed data on another, and the server serves no value
+// from a damaged page. The state log is the authority. A trailer has the sum of each file's page
+// checksums, and each process keeps the checksums themselves in memory (db/page_checksums.h). A
+// table whose sum matches the trailer says what every page must contain. So a takeover hands the
+// applier's tables to the owner, and reads no page.
+//
+//   fault                                     found by
+//   a standby's database is flipped, stale,   the next change of the page, the scrub, or the page
+//     shortened or missing                    guard after a takeover
+//   the same in an owner's database or WAL    the page guard (db/db_page_guard.h)
+//   the same while the process is down        the scan at the start; if the stamp matches, the
+//                                             page guard or the scrub, with the stored checksums
+//   an owner's `versions`                     the scrub, and commands (cli/page_check.c). The
+//                                             server reads the captured text, and not the file
+//   a WAL, `versions` or `checksums` while    nothing: a start deletes the first two, and scans if
+//     the process is down                     `checksums` is unusable
+//   `base` is stale, or the whole directory   the survey, which leads to a redo or a rebuild
+//     is stale or missing
+//   `base` is unreadable, contradicts the     the survey. The replica stops or waits, and its
+//     log, or is missing for an owner         message says to remove the directory
+//   `submitted`                               its checksum, and the file then counts as missing. A
+//                                             damaged first line stops the job on that process
+//
+// A job that is not replicated has no checksums. The index of an open WAL (NAME.db-shm) counts as
+// memory, and is not checked.
+//
+// FORMATS. shipment.c, base_file.h and checksums_file.h describe the bytes. A reader that meets a
+// newer format stops with the reason `newer-format`. tests/golden/replication has a log and a
+// standby's directory of each format, which `test_replica record DIR` writes. Its code-1 and code-2
+// have deployed.db and `submitted`. These carry a format number too, as do the keys of the state
+// topic and the heartbeats in _<prefix>.processes.
+//
+// WHERE TO READ ON:
+//
+//   capturing commits, and checkpoints   db/db_capture.h, db/db_captured_file.c
+//   which effects wait                   db/commit_gate.h
+//   shipping, snapshots, truncation      shipper.h, shipment_builder.c, state_log_resume.h
+//   the states of a replica; its start   replica_machine.h; replica_survey.h
+//   redo and rebuilds; the scrub         applier.h; scrub_schedule.h
+//   the backends                         state_log.h
+//   the server's side                    server/failover/failover.h
+//   the lease                            base/lease_step.h, io/lease.h
+//   the simulation                       tests/fault/sim/replication_sim.c
 #ifndef LEAT_REPLICATION_REPLICA_H
 #define LEAT_REPLICATION_REPLICA_H
 

@@ -2,6 +2,31 @@
 //
 // Recovery analysis: comparing a directory's `base` with the state log, to decide where the state
 // is. A survey changes no file, so a replica that stops leaves its directory as it found it.
+//
+// A *seed* is a directory with databases that was never replicated. It gets a random *origin*,
+// which every later trailer repeats. By that origin, a seed that crashed right after its first
+// snapshot recognizes its own state, even if other owners have continued it. Until that snapshot is
+// complete, the seed keeps its WALs, and other replicas withdraw from the election with the reason
+// `waits-for-seed`.
+//
+// Only a seed, or a shard that has never run, creates the log. The evidence of an earlier run is a
+// restore's file `unrestored`, or comes from the backend's find_earlier_run. It is not sought while
+// the log has a trailer.
+//
+// The survey runs at each start and after each term as owner. The table in replica_survey.c leads
+// to these reasons, of which the first five stop the replica:
+//
+//   foreign-state      a seed finds a log with another origin
+//   log-missing        the directory has `base` and the log is missing, or a standby's files have
+//                      no `base` and the log is empty
+//   base-damaged       the log has another id or another origin, but not both; a log keeps its
+//                      origin, and a new log gets a new one
+//   log-replaced       the log has another id and another origin
+//   log-damaged        the log starts after its last snapshot began. A standby that is up to date
+//                      when that happens only warns, since its copy can still take over
+//   waits-for-backend  the log has ended before `base` for 5 s; a commit marker can be late for any
+//                      time
+//   waits-for-seed     neither the directory nor the log has state, and the shard has run before
 #ifndef LEAT_REPLICATION_REPLICA_SURVEY_H
 #define LEAT_REPLICATION_REPLICA_SURVEY_H
 

@@ -3,6 +3,10 @@
 // Rate limiting for the scrub of one directory, without I/O. The applier or the shipper, whichever
 // has the directory, reads it in steps of SCRUB_STEP_PAGES. On request, a new pass starts at once
 // and makes no pauses.
+//
+// The scrub reads 1 MiB each second, and pauses for 10 s after a pass, so a pass over 1 GiB takes
+// 17 minutes. A standby bypasses the page cache. An owner cannot, since closing a descriptor of its
+// own would drop SQLite's locks. `leat verify` and `leat backup` request a pass by POST /v1/scrub.
 #ifndef LEAT_REPLICATION_SCRUB_SCHEDULE_H
 #define LEAT_REPLICATION_SCRUB_SCHEDULE_H
 

@@ -15,6 +15,11 @@
 //             time_ms (8 each); the peer and `versions` as strings; the number of files (4); and
 //             for each file its name, pages (4), flags (1) and checksum (8)
 //   name      a length (1) and bytes; a string has a length of 4 bytes
+//
+// A record has at most 512 KiB. Changes less than 8 bytes apart form one range. A file has pages of
+// 2 or 4 KiB, and the trailer says which; in shipments and checksums, a small page is padded with
+// zeros to 4 KiB. A file's checksum is the 64-bit sum of the CRC-32C of its pages, each seeded with
+// the page's number.
 #include "runtime/replication/shipment.h"
 
 #include <stdio.h>

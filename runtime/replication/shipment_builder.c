@@ -7,6 +7,13 @@
 //
 // A pass also sums the checksums of the covered pages. That gives an incomplete file its checksum,
 // and verifies the incrementally updated checksum of a complete one.
+//
+// The owner gives up the shard if that checksum differs. A snapshot starts when the log has grown
+// by the previous snapshot's size, and by at least 64 MiB. Each slice has at least 4 MiB of pages,
+// and at least as many bytes as the changes of its shipment.
+//
+// A takeover deletes incomplete files, so a migration starts again. No commit counts as confirmed
+// before the first snapshot is complete, or while an incomplete file has been written to.
 #include "runtime/replication/shipment_builder.h"
 
 #include <stdio.h>

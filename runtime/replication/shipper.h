@@ -7,6 +7,10 @@
 //
 // The shipper is the only user of the log's blocking functions until it is freed. It retries after
 // errors of the log, and fails the gate when it is deposed or cannot read its files.
+//
+// Every 30 s the shipper checkpoints idle files, so that `base` can move. It truncates the log 50
+// shipment intervals, by default 5 s, after a snapshot is complete, so that a standby which keeps
+// up is not overtaken.
 #ifndef LEAT_REPLICATION_SHIPPER_H
 #define LEAT_REPLICATION_SHIPPER_H
 

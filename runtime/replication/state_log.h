@@ -18,6 +18,26 @@
 // must call `fence` before it appends again. state_log_resume (state_log_resume.h) does so if the
 // shard is still assigned here, and reads the trailers that follow the last confirmed one. If they
 // are the writer's own, or if there are none, the writer continues. Otherwise it was deposed.
+//
+//              Kafka (connect/kafka/state_topic.h)     a cluster (partition_state_log.h)
+//   the log    a partition of _<prefix>.<job>.state    a partition of __job_state.<job>
+//   its id     a random id in each record's key        the topic's id
+//   fence      InitProducerId, and a committed marker  the leader epoch, checked at each append
+//   confirm    the shipment's transaction commits      the high watermark passes the trailer in
+//                                                      that epoch [confirm_unreplicated]
+//   truncate   DeleteRecords                           the log's start, which followers copy
+//   an earlier the progress topics and the lag groups  a topic id that ends in "seed"
+//     run      (earlier_run.h)                         (job_state_topic.h) [seed_unmarked]
+//   election   a consumer group for each job, with     the leader, once it serves
+//              cooperative rebalancing                 (server/node_role.h)
+//
+// Negative controls are in brackets. tests/support/state_log_memory.c is a third backend.
+//
+// Outputs are not part of a shipment's transaction. The relay publishes them after the
+// confirmation, with the job's own producer. In a cluster the relay needs no fence: it appends only
+// confirmed rows, whose repeats the log recognizes. A deposed leader may wrongly mark a row as
+// published, when its high watermark passes other records at that offset. But a shipper never
+// continues in a later epoch, so that mark is never confirmed.
 #ifndef LEAT_REPLICATION_STATE_LOG_H
 #define LEAT_REPLICATION_STATE_LOG_H
 

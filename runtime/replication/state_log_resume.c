@@ -2,6 +2,9 @@
 //
 // Resolving an append with an unknown outcome. The last trailer decides: a writer never appends
 // after another's trailer without a takeover, which gives it a new id.
+//
+// The writer looks before it fences, so an owner that wakes from a pause does not interrupt a
+// successor that has already written.
 #include "runtime/replication/state_log_resume.h"
 
 #include "runtime/replication/state_log_tail.h"

@@ -4,7 +4,7 @@
 
     tests/bench/steady.py [--pairs N] [--only PART] [--before LEAT]
 
-docs/develop/steady-benchmarks.md describes the method.
+The section "Steady rates" of README.md in this directory describes the method.
 """
 import argparse
 import os

@@ -14,6 +14,34 @@
 //
 // A proposer recognizes its entry by a ticket inside it. If the proposal fails, the submitter gets
 // LEAT_EFENCED, and the command may still take effect.
+//
+// An entry that cannot be stored or decoded is never skipped. The node retries, reports
+// `node-stalled`, and gives up leading unless the reason is a full disk. So a new kind of entry, or
+// a new topic setting, needs a feature level (base/formats.h): an older node would reject what the
+// others apply. A new tagged field needs none. `test_broker broker_metadata_log record DIR` writes
+// the golden data of a format, for tests/golden/cluster.
+//
+// These rules keep the nodes equal. Their negative controls are in brackets.
+//
+//   repeated entries     A rejected entry stores nothing, and is rejected again
+//                        [apply_repeated_entries].
+//   snapshots            A snapshot is a list of commands. A node applies only the differences, and
+//                        stores the index with the last one, so a crash repeats the rest
+//                        [snapshot_keeps_deleted].
+//   users, ACLs, tokens  An update carries the version that it was planned on. If another node's
+//                        came first, it is rejected and planned again [stale_access_plans].
+//   forwarded requests   They carry that version too. A leader with a later one returns the
+//                        request, whose sender checks the caller again [peer_believes_old_check].
+//   console sessions     They are entries like tokens, so only one node can redeem a code
+//                        [session_code_stays].
+//   producer ids         Each node reserves blocks of 1,000, the next when half of its ids are
+//                        gone, so it has ids without a leader.
+//   audit records        A follower sends them as an entry, which only the leader queues.
+//   leat.lua             A node submits what differs from its file `submitted-settings`
+//                        [submit_unchanged_settings].
+//   schema registry      A leader replays _schemas for its epoch, and responds once the high
+//                        watermark covers a change. After an unknown outcome it replays again
+//                        [registry_not_replayed, append_unreplicated].
 #ifndef LEAT_BROKER_METADATA_METADATA_LOG_H
 #define LEAT_BROKER_METADATA_METADATA_LOG_H
 

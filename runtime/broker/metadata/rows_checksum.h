@@ -6,6 +6,10 @@
 // The row `checksum` of the table `meta` holds the count `applied` above the 32 bits of the sum. A
 // release that does not know the row leaves it behind that count, and it is then computed again.
 // Otherwise a commit adds only its own changes to the stored sum, so a mismatch outlasts it.
+//
+// The sum is that of each row's CRC-32C. Damage from before the first start on a file without it
+// goes unnoticed. After a mismatch, a node of a cluster refuses to start. A single server has no
+// other copy, so it starts with a warning, and cannot form a cluster until the rows are accepted.
 #ifndef LEAT_BROKER_METADATA_ROWS_CHECKSUM_H
 #define LEAT_BROKER_METADATA_ROWS_CHECKSUM_H
 

@@ -18,6 +18,19 @@
 // While all disks keep their logs, no row changes an outcome: committed entries are equal on all
 // nodes, and a node that lacks one can neither win a later term nor be accepted as the leader by a
 // node that has it.
+//
+// A node that is behind asks for no votes until 5 s after the greeting, so a node that has the
+// entry is elected. A node that has diverged stays so until it restarts, and says so in its
+// greetings. A follower takes records only from the leader that Raft follows, so that node keeps
+// its metadata and its records, while the majority continues to serve. Both sides log an error, and
+// report a problem until an operator recovers the cluster from that node, or empties it.
+//
+// The check has limits. A node has no history (raft_db.h; control: raft_no_history) of entries that
+// it got as a snapshot, or that release 0.2.0 compacted, and nodes of that release do not compare.
+// A leader that has forgotten a node's entry replaces that node's metadata with a snapshot, without
+// a comparison. A majority that does not reach the third node cannot know what it lacks, and
+// serves. If only raft.db is outdated, it ends before the entry that meta.db has applied, and the
+// node does not start.
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/cluster/libraft/raft_driver_internal.h"

@@ -19,6 +19,9 @@
 // The job database has a NUMBER_ROUTED for each topic, and one for each pattern, which counts
 // its topics. Both commit with the topic's first record, so max_topics does not
 // depend on restarts.
+//
+// After a restart the job finds its computed topics in the relay's marks and, on the embedded
+// broker, by its producer id. So a restored database is compared with all of them.
 #ifndef LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 #define LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 

@@ -3,6 +3,21 @@
 // Hosts replicated jobs in the server. Each shard has a replica (replication/replica.h), and its
 // job runs only while the replica is the owner. Otherwise its slot holds a placeholder: a job with
 // a plan and routes, but without a database. The functions are for the server's main thread.
+//
+// When the role ends, the server stops the job and its rebuild, refuses new read connections to the
+// directory (db/db_reader_admission.h), and releases the replica once the last one has closed.
+// Other programs, such as `leat backup`, notice the change by the inode of the WAL, which the
+// replica deletes before it writes a page.
+//
+// A takeover runs stored code (takeover.c). The running version's code is in its own database,
+// written by the transaction that applies it. The code of a version that is being built, or was
+// rolled back, is in deployed.db, because a state migration has no database until it ends. A
+// rollback in progress is recognised by `builds` in `versions`.
+//
+// A process compares its job file with the file `submitted`, by a digest of sources and parameters
+// that leaves out paths and schemas. It sends a changed or first file to each shard's owner
+// (deploy/code_submission.h). Identical code changes nothing, so every request can be repeated. One
+// thread waits for the owners' responses, and polls them for the placeholders' plans.
 #ifndef LEAT_SERVER_FAILOVER_FAILOVER_H
 #define LEAT_SERVER_FAILOVER_FAILOVER_H
 

@@ -663,7 +663,7 @@ class Crashes(Case):
 
 class Memory(Case):
     """Every order has a deadline and a row, and each switch changes all of both."""
-    BUDGET_MIB = 112 + 32 + 64  # a job's state, outputs and pages (docs/develop/internals.md)
+    BUDGET_MIB = 112 + 32 + 64  # a job's state, outputs and pages (docs/develop/design.md)
     ROWS = """
 local orders = table "orders" "id text primary key, minutes integer"
 from "orders" :set { minutes = "%d" } :into(orders)

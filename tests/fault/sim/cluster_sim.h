@@ -11,6 +11,40 @@
 //   cluster_sim_log.c         partitions on a disk, producers, retention and compaction
 //   cluster_sim_faults.c      the faults
 //   cluster_sim_check.c       the invariants
+//
+// A cluster has up to five nodes and four partitions: one with retention, a compacted one, one that
+// is truncated like a state log (in a third of the schedules before every append), and one whose
+// topic is deleted and created again. A schedule has 3 to 12 s of overlapping faults under load:
+//
+//   processes   kills, pauses, power cuts of one node or all, slow queues between threads
+//   network     cuts of a node or a pair, in one or both directions; delays; broken connections;
+//               late frames of old connections
+//   disks       slow syncs and reads, full disks, failed writes of Raft's log, damaged partitions,
+//               emptied directories; partitions that are silently missing, shortened or outdated
+//   clocks      one that is known to be wrong, in half of the schedules also after healing
+//   operator    forming a cluster, adding and removing nodes, handovers
+//   aimed       a fault just after a set is proposed or committed, after a takeover, or during a
+//               reset; a broken connection while compacted records are copied
+//
+// The checks are:
+//
+//   1. An acknowledged record never changes, and every member of the committed set has synced it,
+//      at every moment.
+//   2. A leader that begins to serve shows all such records, and the same last value for each key
+//      of the compacted partition. Its clock is right, and no member has a record that it lacks.
+//   3. A member that has lost records has them again when it is trusted.
+//   4. All nodes commit the same entries of Raft's log, and none takes another's log for diverged.
+//   5. Within 8 s of healing a leader acknowledges in the three permanent partitions, and within
+//      20 s all nodes are in the set with equal copies.
+//
+// CI runs 5,000 schedules, and `make soak` new ones. `sim_cluster control 1000` counts the
+// schedules that catch each negative control of the rules in runtime/cluster/cluster.h. The rarest
+// are ignore_disk_id (3 of 1,000), ignore_proposed (10) and accept_old_link (22); each of the
+// others is caught by at least 62.
+//
+// The simulation does not cover the file formats, producer state and transactions, the broker's
+// coordinators, jobs, outdated copies of Raft's log, or forced recovery. The time limits, disks
+// that lose synced records, and damage on several nodes are in tests/unit/cluster/test_lead_step.c.
 #ifndef LEAT_TESTS_SIM_CLUSTER_SIM_H
 #define LEAT_TESTS_SIM_CLUSTER_SIM_H
 

@@ -2,6 +2,10 @@
 //
 // Deterministic simulation of replication: what its files share. The replica, the applier and the
 // shipper are the real ones. SQLite, the job, the log and the disks are simulated.
+//
+// replication_sim.c has the commands, the faults and the invariants. CI runs 1,000 histories, and
+// `make soak` new ones. A missing rule is caught even where the checksums would repair the damage,
+// because a rebuild without a known cause is a failure.
 #ifndef LEAT_TESTS_REPLICATION_SIM_H
 #define LEAT_TESTS_REPLICATION_SIM_H
 

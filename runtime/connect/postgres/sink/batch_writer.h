@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state of one attempt at a batch, shared by batch_writer.c, row_trials.c and row_isolation.c.
+//
+// While rejected rows are being parked in the job database, the PostgreSQL transaction stays open.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_BATCH_WRITER_H
 #define LEAT_CONNECT_POSTGRES_SINK_BATCH_WRITER_H
 
