@@ -21,11 +21,16 @@
 #include "runtime/schema/subject_topic.h"
 
 enum {
+    // Limit UNKNOWN_MAX (Schemas, count): Unknown schema ids that `leat consume` looks up. Later
+    // ids are not looked up, and their records are printed as if they had no schema. Binary data
+    // that begins with a zero byte can look like a schema id.
     UNKNOWN_MAX = 200,
     UNKNOWN_MS_MAX = 10000,   // the total time allowed for looking up unknown ids
     LOOKUP_TIMEOUT_MS = 3000, // how long to retry a lookup that returns LEAT_EAGAIN
     PAUSE_MS = 5,
-    BACKOFF_MS = 30000, // how long a registry is not queried after a failure
+    // Limit BACKOFF_MS (Schemas, ms): Time for which `leat consume` does not query a schema
+    // registry that has failed. Meanwhile it prints records as if they had no schema.
+    BACKOFF_MS = 30000,
 };
 
 struct cache {

@@ -92,7 +92,11 @@ const struct command command_inputs = {
                "that is being built has stopped at an input, `resume` acts on that version. "
                "During such a build, --from leaves out the shards that have not stopped, unless "
                "--shard names one. With "
-               "on_gap = \"skip\" in its `from`, a job skips deleted records without stopping.",
+               "on_gap = \"skip\" in its `from`, a job skips deleted records without stopping. "
+               "`passed_over` in /status counts the lost records.\n\n"
+               "Unlike `resume`, a new version of the job would start with empty state, and read "
+               "only the records that remain. If no server is running, `resume` writes directly to "
+               "the job database.",
     .examples = "  leat inputs totals\n"
                 "  leat inputs resume totals moves --reason \"the server was off for a month\"\n"
                 "  leat inputs resume letters desk --from 2 --reason \"desk.db is from a backup\"",

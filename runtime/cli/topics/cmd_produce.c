@@ -583,7 +583,12 @@ const struct command command_produce = {
         "With --schema, each record is encoded with a registered Avro, Protobuf or JSON schema,\n"
         "and with --proto as Protobuf without a schema id. The schema's types also determine how\n"
         "CSV is read. It accepts values as `leat consume` prints them. With --key-schema or\n"
-        "--key-proto and no key, the key is built from the record's fields of the same names.",
+        "--key-proto and no key, the key is built from the record's fields of the same names.\n"
+        "With --key-schema, the keys of --key, --with-key and --delete are parsed as JSON, unless\n"
+        "the key schema is a string.\n\n"
+        "--set adds or replaces a field. Its value is a number if it has JSON's number syntax,\n"
+        "unless --text names the field. Notes on how the input was read go to standard error or,\n"
+        "with --json, to the field `notes`.",
     .examples = "  leat produce telemetry readings.ndjson --key assetId\n"
                 "  leat produce orders orders.csv --schema orders-value --key id\n"
                 "  leat produce telemetry pump-7.csv --set assetId=pump-7 --key assetId\n"

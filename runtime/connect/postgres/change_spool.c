@@ -42,6 +42,8 @@ enum {
     RECORD_OVERHEAD = 32,
     PURGE_ROWS = 10000,
     // Leaves room in a batch for the records before it.
+    // Limit RECORD_BYTES_MAX (Connectors, bytes): Size of a captured PostgreSQL row as JSON. A
+    // larger row is parked, until a smaller version of it replaces the parked one.
     RECORD_BYTES_MAX = BATCH_BYTES_MAX_HARD - 2 * 1024 * 1024,
     CACHE_BYTES = 8 * 1024 * 1024,
     CHECKPOINT_BYTES = 4 * 1024 * 1024,

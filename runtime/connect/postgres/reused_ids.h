@@ -16,6 +16,9 @@
 //
 // For a sequence, the slots instead have a tag and then the bounds of the lowest and the highest
 // ranges, in order. A range has only ids that were read, so the order of commits does not matter.
+//
+// A snapshot is not checked if it can have rows that were read before: with after = "keep", or
+// after PostgreSQL was restored.
 #ifndef LEAT_CONNECT_POSTGRES_REUSED_IDS_H
 #define LEAT_CONNECT_POSTGRES_REUSED_IDS_H
 

@@ -5,7 +5,8 @@
 //
 // In WAL mode, cleanup can run at any time (db_cooperative_lock.c): the application's write just
 // waits inside SQLite. So rows are cleaned in batches ("slices"), sized to keep the lock short,
-// with much longer pauses in between.
+// with much longer pauses in between. An open read transaction of the application delays each
+// deletion by a second. While a job reads the file, its -wal file outlasts the application.
 //
 // With a rollback journal, leat's lock makes a write fail if the application has the file open and
 // no busy timeout. So leat locks the file:

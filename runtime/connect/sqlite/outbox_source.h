@@ -11,7 +11,9 @@
 #include "runtime/connect/sqlite/outbox_file_reader.h"
 #include "runtime/connect/combined_job_sources.h"
 
-enum { OUTBOX_COUNTED_MAX = 100000 }; // counting unread rows blocks the job, so it stops here
+// Limit OUTBOX_COUNTED_MAX (Connectors, count): Unread rows of a SQLite outbox that
+// `leat outbox --in` counts. It stops there, because counting blocks the job.
+enum { OUTBOX_COUNTED_MAX = 100000 };
 
 struct outbox_left {
     const char *name; // the caller sets the outbox's name and `next`, the next rowid to read

@@ -21,6 +21,9 @@
 //   either      a truncate                                  none: it may have been in between
 //   either      a later snapshot ends without such a key    none: it has brought the lost rows
 //   reported    a restart                                   suspected
+//
+// A redelivered event raises no suspicion. The exception is a connector without log positions, such
+// as Oracle's, and an insert whose row was updated within the same source.ts_ms.
 #include "runtime/engine/input/debezium_stage.h"
 
 #include <stdio.h>
