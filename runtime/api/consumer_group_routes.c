@@ -463,7 +463,9 @@ const struct http_route route_group_reset = {
     .name = "reset_group",
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_GROUP,
-    .summary = "Resets the offsets of a group that has no members.",
+    .summary = "Resets the offsets of a group that has no members. A relative target needs "
+               "`dry_run`, because a retried request would move the offsets twice: to apply it, "
+               "send the absolute offsets from the response.",
     .members =
         {{"to", HTTP_TEXT,
           "oldest, newest, an offset, a time, group:NAME; with dry_run also -N or +N",

@@ -273,8 +273,13 @@ const struct http_route route_records = {
     .scope = SCOPE_READ,
     .permission = PERMIT_READ_TOPIC,
     .summary = "Searches the committed records of a topic. The range has been read to its end when "
-               "`next` is null.",
-    .params = {{"where", HTTP_TEXT, "an expression that must be true", HTTP_OPTIONAL},
+               "`next` is null. `searched` and `of` count offsets from where the request started. "
+               "A record on which `where` fails is listed with `undecided` and `problem`, and a "
+               "value above 64 KiB is truncated and marked `cut`. As an event stream, each event "
+               "is a page, and `Last-Event-ID` resumes without a gap.",
+    .params = {{"where", HTTP_TEXT,
+                "an expression that must be true; with as=text, the value is the field `text`",
+                HTTP_OPTIONAL},
                {"key", HTTP_TEXT, "only records with this key", HTTP_OPTIONAL},
                {"key_base64", HTTP_TEXT, "a binary key", HTTP_OPTIONAL},
                {"from", HTTP_TEXT,
@@ -286,9 +291,11 @@ const struct http_route route_records = {
                {"scan", HTTP_INT,
                 "the maximum number of records to read (default: 100,000; with a key 10 million)",
                 HTTP_OPTIONAL},
-               {"follow", HTTP_BOOL, "read forwards and include new records", HTTP_OPTIONAL},
+               {"follow", HTTP_BOOL, "read forwards and include new records, in an event stream",
+                HTTP_OPTIONAL},
                {"download", HTTP_TEXT,
-                "ndjson or csv: all matching records, untruncated, ignoring limit and scan",
+                "ndjson or csv: all matching records, untruncated, ignoring limit and scan; fails "
+                "at its end if damaged records were omitted",
                 HTTP_OPTIONAL}},
     .events = "records",
     .list = true,

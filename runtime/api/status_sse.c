@@ -11,6 +11,8 @@
 
 enum { EVERY_MS = 1000 };
 // The subscribers that need a status of their own: in all, and of one principal.
+// Limit LIMITED_MAX (Security, count): Streams of `/v1/events` for callers who may not see
+// everything, of which one principal may have 128. More give status 503.
 enum { LIMITED_MAX = 512, LIMITED_PER_CALLER_MAX = 128 };
 
 struct subscriber {

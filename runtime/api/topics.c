@@ -449,7 +449,8 @@ const struct http_route route_topics = {
     .name = "list_topics",
     .scope = SCOPE_READ,
     .permission = PERMIT_FILTERED,
-    .summary = "Lists the topics with their sizes, retention and consumers.",
+    .summary = "Lists the topics with their sizes, retention and consumers. With `--kafka`, the "
+               "routes below `/v1/topics` return 501.",
     .list = true,
     BROKER_HANDLER(list)};
 

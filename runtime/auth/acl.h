@@ -9,6 +9,7 @@
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
 
+// Limit ACL_NAME_MAX (Security, bytes): Length of the name or prefix of the resources in an ACL.
 #define ACL_NAME_MAX 255
 #define ACL_HOST_MAX 45
 #define ACL_CLUSTER_NAME "kafka-cluster"

@@ -12,7 +12,11 @@
 #include "runtime/record/json_put.h"
 
 enum {
-    NAME_BYTES_MAX = 256, // every topic name fits
+    // Limit NAME_BYTES_MAX (Security, bytes): Length after which a name in an audit record is
+    // truncated. Every topic name fits. Control characters and invalid UTF-8 become U+FFFD.
+    NAME_BYTES_MAX = 256,
+    // Limit TEXT_BYTES_MAX (Security, bytes): Length after which `detail` and `reason` of an audit
+    // record are truncated.
     TEXT_BYTES_MAX = 512,
     CALLER_BUCKETS = 1024,
     NO_BUCKET = -1,

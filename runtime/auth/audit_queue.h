@@ -21,11 +21,21 @@
 #include "runtime/base/thread_wakeup.h"
 
 enum {
-    AUDIT_QUEUE_MAX = 10000,   // records that wait for the writer
-    AUDIT_REFUSALS_MAX = 5000, // the queue's length from which refusals are lost
+    // Limit AUDIT_QUEUE_MAX (Security, count): Audit records that wait to be written. Beyond this,
+    // even the records of changes are lost.
+    AUDIT_QUEUE_MAX = 10000,
+    // Limit AUDIT_REFUSALS_MAX (Security, count): Waiting audit records beyond which the records of
+    // failed logins and denied requests are lost.
+    AUDIT_REFUSALS_MAX = 5000,
     AUDIT_WINDOW_MS = 60000,
-    AUDIT_NAMES_MAX = 100,    // open windows with a resource, per caller
-    AUDIT_WINDOWS_MAX = 1000, // open windows in all; at most half of them have a resource
+    // Limit AUDIT_NAMES_MAX (Security, count): Different resources per caller and minute that the
+    // audit log names in denials, and 500 for all callers together. Further denials are recorded
+    // with the principal and the operation only.
+    AUDIT_NAMES_MAX = 100,
+    // Limit AUDIT_WINDOWS_MAX (Security, count): Different failed logins and denials per minute
+    // that the audit log records. Further ones are only counted, in a record with the verdict
+    // `lost`.
+    AUDIT_WINDOWS_MAX = 1000,
 };
 
 // A record in the queue. `json` is valid until the record is removed.

@@ -8,8 +8,14 @@
 
 #include "runtime/auth/access_entry.h"
 
+// Limit ACLS_MAX (Security, count): ACLs. A request for more gets 44 POLICY_VIOLATION, or status
+// 503 over HTTP. The filters of one request examine at most 50 times as many, and the remaining
+// filters get 44. A filter with a principal examines only that principal's ACLs.
 #define ACLS_MAX 100000
-#define CREDENTIALS_MAX 100000 // a user has one for each mechanism
+// Limit CREDENTIALS_MAX (Security, count): SCRAM credentials, of which `leat user add` creates two,
+// one for each mechanism. A request for more gets 44 POLICY_VIOLATION, or status 503 over HTTP.
+#define CREDENTIALS_MAX 100000
+// Limit TOKENS_MAX (Security, count): Tokens for HTTP. A request for more gets status 503.
 #define TOKENS_MAX 10000
 
 bool authorizer_is_super_user(struct authorizer *a, const char *principal);

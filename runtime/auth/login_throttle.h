@@ -15,10 +15,15 @@
 #include "runtime/base/clock.h"
 
 enum {
+    // Limit LOGIN_FAILURES_MAX (Security, count): Failed logins from one address within a minute,
+    // on the Kafka and HTTP ports together. After that, every result for the address is delayed by
+    // 1 s, even a success. An IPv6 address counts as its /64 network.
     LOGIN_FAILURES_MAX = 10,
     LOGIN_WINDOW_MS = 60 * 1000,
     LOGIN_FAILURE_DELAY_MS = 100,
     LOGIN_THROTTLED_DELAY_MS = 1000,
+    // Limit LOGIN_ADDRESSES_MAX (Security, count): Addresses whose failed logins the server
+    // remembers. It forgets the one whose last failure is oldest.
     LOGIN_ADDRESSES_MAX = 4096,
 };
 

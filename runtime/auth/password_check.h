@@ -12,7 +12,12 @@
 #include "runtime/base/clock.h"
 
 enum {
-    PASSWORD_CHECKS_MAX = 4, // the number of key derivations that run at once
+    // Limit PASSWORD_CHECKS_MAX (Security, count): Passwords of PLAIN or HTTP Basic that are
+    // checked at once, each with PBKDF2. Addresses with many failed logins come last, one at a
+    // time. SCRAM costs the server only a few hashes.
+    PASSWORD_CHECKS_MAX = 4,
+    // Limit PASSWORD_CACHE_MS (Security, ms): Time for which a correct password of PLAIN or HTTP
+    // Basic is cached as a keyed hash, unless the password is changed.
     PASSWORD_CACHE_MS = 10 * 60 * 1000,
 };
 

@@ -8,7 +8,9 @@
 #include "runtime/base/assert.h"
 #include "runtime/base/bytes.h"
 
-#define PRINCIPAL_NAME_MAX 255 // bytes, including the type
+// Limit PRINCIPAL_NAME_MAX (Security, bytes): Length of a principal, including its type. That
+// leaves 250 bytes after `User:` for the name of a user or the subject of a client certificate.
+#define PRINCIPAL_NAME_MAX 255
 #define PRINCIPAL_USER_PREFIX "User:"
 #define PRINCIPAL_TOKEN_PREFIX "Token:"
 #define USER_NAME_MAX (PRINCIPAL_NAME_MAX - (sizeof PRINCIPAL_USER_PREFIX - 1))

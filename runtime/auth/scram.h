@@ -14,6 +14,8 @@
 #include "runtime/auth/scram_credential.h"
 #include "runtime/base/buf.h"
 
+// Limit SCRAM_MESSAGE_BYTES_MAX (Security, bytes): Size of one SCRAM or PLAIN message in a Kafka
+// login.
 enum { SCRAM_MESSAGE_BYTES_MAX = 4096 };
 
 // One exchange. A zeroed struct is ready for scram_read_first.

@@ -15,6 +15,10 @@
 // hash is stored. The time lets a node tell a secret that may not have reached it yet from one that
 // is gone, and the state `closed` does the same for a session that has ended soon after its issue.
 //
+// A node waits 2 s for a secret that may not have reached it, and then answers 503; from 30 s after
+// the issue it answers 401. Each node compares times with its own clock. Use is recorded every 5
+// minutes, so an idle session ends after 55 to 60.
+//
 // The value of an entry, with big-endian Unix times:
 //
 //   version 1   state 1   kind 1   expiry 8   latest expiry 8   hash 32   stamp 32   token 64
@@ -30,6 +34,8 @@ enum { SESSION_CODE_MS = 60 * 1000 };
 enum { SESSION_IDLE_MS = 3600 * 1000, SESSION_MS = 12 * 3600 * 1000 };
 
 enum {
+    // Limit SHARED_SESSIONS_MAX (Security, count): Console sessions that the nodes of a cluster
+    // share.
     SHARED_SESSIONS_MAX = 256,
     SHARED_SECRET_SIZE = 16 + 16 + SECRET_SIZE,
     SHARED_RENEWAL_MS = 5 * 60 * 1000, // the time after which a session in use is renewed

@@ -6,64 +6,111 @@
 #define LEAT_BASE_LIMITS_H
 
 // --- Kafka port ---
-#define REQUEST_BYTES_MAX (100 * 1024 * 1024) // a larger request closes its connection, as in Kafka
-// Bytes of requests held for all connections; at the limit no socket is read.
+// Limit REQUEST_BYTES_MAX (Broker, bytes): Size of one Kafka request. A larger one closes its
+// connection, as in Kafka. The server allocates memory as the bytes arrive, not according to the
+// length that the request declares.
+#define REQUEST_BYTES_MAX (100 * 1024 * 1024)
+// Limit REQUEST_BYTES_INFLIGHT_MAX (Broker, bytes): Unanswered Kafka requests of all connections,
+// including their decoded form. At the limit, the server pauses reading from all connections.
 #define REQUEST_BYTES_INFLIGHT_MAX (256 * 1024 * 1024)
-#define CONN_MAX 4096 // further connections are refused at accept
-// Unsent replies of one connection; at the limit its socket is not read.
+// Limit CONN_MAX (Broker, count): Kafka connections, by default (`max.connections`), and at most
+// half of the open file limit. The newest connection beyond this, or beyond
+// `max.connections.per.ip`, is closed, which is logged once a minute.
+#define CONN_MAX 4096
+// Limit CONN_OUT_BYTES_MAX (Broker, bytes): Responses that one Kafka connection has not read. At
+// the limit, its requests wait.
 #define CONN_OUT_BYTES_MAX (64 * 1024 * 1024)
-#define CONN_IDLE_MS_MAX (10 * 60 * 1000) // a connection that is silent for longer is closed
-// A connection that stands still for longer in the middle of a request or reply is closed.
+// Limit CONN_IDLE_MS_MAX (Broker, ms): Time after which an idle Kafka connection is closed, by
+// default (`connections.max.idle.ms`). TCP keepalive finds a client that has disappeared after 2
+// minutes.
+#define CONN_IDLE_MS_MAX (10 * 60 * 1000)
+// Limit CONN_STALL_MS_MAX (Broker, ms): Time after which a Kafka connection is closed if its client
+// does not read its responses, or sends less than 4 KiB of an unfinished request. While other
+// clients wait for memory, it must send 256 KiB in 5 seconds.
 #define CONN_STALL_MS_MAX (60 * 1000)
-#define CONN_REQUESTS_MAX 100 // unanswered requests: stop reading the socket
-// A request that needs more memory to be decoded closes its connection.
+// Limit CONN_REQUESTS_MAX (Broker, count): Unanswered requests of one Kafka connection. At the
+// limit, the server pauses reading from that connection.
+#define CONN_REQUESTS_MAX 100
+// Limit REQUEST_ARENA_BYTES_MAX (Broker, bytes): Memory for the decoded form of one Kafka request.
+// A request that needs more closes its connection. If DescribeGroups, OffsetFetch or
+// DescribeTransactions repeats an id until the request and its response take this much, further
+// repeats get 42 INVALID_REQUEST.
 #define REQUEST_ARENA_BYTES_MAX (64 * 1024 * 1024)
 #define RECV_SCRATCH_BYTES (256 * 1024) // the receive buffer of a network loop
-#if LEAT_TESTING
-#define REPLY_BYTES_MAX (8 * 1024 * 1024)
-#else
-// Unsent replies of all connections; at the limit a fetch gives only one batch.
+#if !LEAT_TESTING
+// Limit REPLY_BYTES_MAX (Broker, bytes): Unread responses of all Kafka connections. At the limit, a
+// fetch returns only one batch, and a connection's next request waits until its responses are sent.
 #define REPLY_BYTES_MAX (256 * 1024 * 1024)
+#else
+#define REPLY_BYTES_MAX (8 * 1024 * 1024)
 #endif
-#define FETCH_BYTES_MAX (55 * 1024 * 1024) // one fetch response, as Kafka's fetch.max.bytes
+// Limit FETCH_BYTES_MAX (Broker, bytes): Size of one fetch response, even if the client requests
+// more. The next fetch returns the rest. Only the first partition that has records may exceed the
+// size, and only by returning one larger batch.
+#define FETCH_BYTES_MAX (55 * 1024 * 1024)
+// Limit FETCH_WAIT_MS_MAX (Broker, ms): Time for which a fetch waits for records. The server then
+// returns those that are available.
 #define FETCH_WAIT_MS_MAX 500000
+// Limit TOPICS_MAX (Broker, count): Topics of a server, and topics in one CreateTopics request.
+// Further ones get 44 POLICY_VIOLATION.
 #define TOPICS_MAX 10000
-#define TOPICS_AUTO_MAX 1000 // topics that auto-creation may make: then refused
+// Limit TOPICS_AUTO_MAX (Broker, count): Topics that `--auto-create` creates between two starts of
+// the server. Further ones get 44 POLICY_VIOLATION.
+#define TOPICS_AUTO_MAX 1000
+// Limit PARTITIONS_PER_TOPIC_MAX (Broker, count): Partitions of one topic. More get 37
+// INVALID_PARTITIONS.
 #define PARTITIONS_PER_TOPIC_MAX 10000
 #define TOPIC_NAME_MAX 249
+// Limit GROUPS_MAX (Broker, count): Consumer groups, by default (`max.groups`). A further group
+// gets 15 COORDINATOR_NOT_AVAILABLE, which is logged once an hour.
 #define GROUPS_MAX 1000000 // further groups are refused; stored ones are always read back
+// Limit GROUP_MEMBERS_MAX (Broker, count): Members of one consumer group. Further ones get 81
+// GROUP_MAX_SIZE_REACHED.
 #define GROUP_MEMBERS_MAX 1000
-#define GROUP_METADATA_MAX 4096 // OffsetCommit metadata: OFFSET_METADATA_TOO_LARGE
+// Limit GROUP_METADATA_MAX (Broker, bytes): Metadata of one committed offset. More gets 12
+// OFFSET_METADATA_TOO_LARGE.
+#define GROUP_METADATA_MAX 4096
+// Limit PRODUCERS_PER_PARTITION_MAX (Broker, count): Idempotent producers of one partition, each of
+// which expires after `producer.id.expiration.ms`. A further one gets 44 POLICY_VIOLATION. Jobs are
+// never rejected and never expire.
 #define PRODUCERS_PER_PARTITION_MAX 100000
 
 // --- batches ---
 #define BATCH_BYTES_MAX 1048588                 // max.message.bytes default, as Kafka
-#define BATCH_BYTES_MAX_HARD (64 * 1024 * 1024) // no setting allows a larger batch
-#define BATCH_INFLATED_MAX (128 * 1024 * 1024)  // decompressor output cap of one batch
+// Limit BATCH_BYTES_MAX_HARD (Broker, bytes): Size of one record batch, even if the topic's
+// `max.message.bytes` (by default 1 MiB) is larger. A batch above either gets 10 MESSAGE_TOO_LARGE.
+#define BATCH_BYTES_MAX_HARD (64 * 1024 * 1024)
+// Limit BATCH_INFLATED_MAX (Broker, bytes): Size of one record batch after decompression. A larger
+// one gets 10 MESSAGE_TOO_LARGE.
+#define BATCH_INFLATED_MAX (128 * 1024 * 1024)
 #define RECORD_HEADERS_MAX 1000
 
 // --- partitions on disk ---
-#if LEAT_TESTING
-#define SEGMENT_BYTES_DEFAULT (1024 * 1024)
-#define UNSYNCED_BYTES_MAX (4 * 1024 * 1024)
-#define INDEX_INTERVAL_BYTES 512
-#define INDEX_SAVE_BYTES 4096
-#define RECOVERY_VERIFY_BYTES 2048
-#else
+#if !LEAT_TESTING
 #define SEGMENT_BYTES_DEFAULT (1024 * 1024 * 1024) // as Kafka
-// Unsynced bytes of one partition, which bound a torn tail. At the limit an append waits.
+// This bounds a torn tail.
+// Limit UNSYNCED_BYTES_MAX (Broker, bytes): Bytes of one partition that are not yet synced to disk.
+// At the limit, the connections of its producers wait.
 #define UNSYNCED_BYTES_MAX (8 * 1024 * 1024)
 #define INDEX_INTERVAL_BYTES 4096
 // Bytes synced between two savings of an index, which bounds the scan after a crash.
 #define INDEX_SAVE_BYTES (64 * 1024 * 1024)
 // Bytes below the durable position that are verified whenever a partition is opened.
 #define RECOVERY_VERIFY_BYTES (256 * 1024)
+#else
+#define SEGMENT_BYTES_DEFAULT (1024 * 1024)
+#define UNSYNCED_BYTES_MAX (4 * 1024 * 1024)
+#define INDEX_INTERVAL_BYTES 512
+#define INDEX_SAVE_BYTES 4096
+#define RECOVERY_VERIFY_BYTES 2048
 #endif
 // Bytes of records written by older versions that one look-up by time reads. The next look-up goes
 // on with the rest.
 #define TIMES_READ_BYTES_MAX (64 * 1024 * 1024)
-// Open files of partitions, which also take at most a quarter of the process's limit. The least
-// recently used file is closed until it is needed again.
+// Limit LOG_FILES_OPEN_MAX (Broker, count): Open files of partitions, and at most a quarter of the
+// open file limit, which the server raises to `ulimit -Hn`. The least recently used file is closed
+// until it is needed again. If the process runs out of descriptors, partitions close idle files,
+// and new connections wait and are retried every 100 ms.
 #define LOG_FILES_OPEN_MAX 16384
 #define PRODUCER_BATCHES_KEPT 5 // ProducerStateEntry.NUM_BATCHES_TO_RETAIN
 // Producer ids from here up belong to jobs: never expire, refused from the network.

@@ -25,9 +25,14 @@
 #include "runtime/base/random.h"
 #include "runtime/wire/messages.h"
 
-#define FETCH_SESSIONS_MAX 1000                     // Kafka's default session limit
-#define FETCH_SESSIONS_BYTES_MAX (64 * 1024 * 1024) // about 250,000 partitions in all sessions
-#define FETCH_SESSION_SAFE_MS (120 * 1000)          // minimum age for eviction, as in Kafka
+// Limit FETCH_SESSIONS_MAX (Broker, count): Fetch sessions, as in Kafka. A further one evicts a
+// session that has been idle for 2 minutes, or a smaller one that is older than 2 minutes. If there
+// is none, its client uses full fetches.
+#define FETCH_SESSIONS_MAX 1000
+// Limit FETCH_SESSIONS_BYTES_MAX (Broker, bytes): Memory for all fetch sessions, which is enough
+// for about 250,000 partitions. Beyond it, a session is evicted or the client uses full fetches.
+#define FETCH_SESSIONS_BYTES_MAX (64 * 1024 * 1024)
+#define FETCH_SESSION_SAFE_MS (120 * 1000) // minimum age for eviction, as in Kafka
 
 struct fetch_sessions {
     size_t n_max, bytes_max;

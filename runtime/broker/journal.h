@@ -63,7 +63,8 @@ int journal_ready(struct journal *j, struct err *e) LEAT_CHECKED;
 // The partition that holds the records of a group or a transactional id.
 int32_t journal_partition(const struct journal *j, struct bytes id);
 
-// A commit of offsets is refused where its batch would grow beyond this.
+// Limit JOURNAL_BATCH_BYTES_MAX (Broker, bytes): Stored size of the offsets in one commit of a
+// consumer group. More get 28 INVALID_COMMIT_OFFSET_SIZE.
 #define JOURNAL_BATCH_BYTES_MAX (32 * 1024 * 1024)
 
 // Records to be written in one batch.

@@ -23,10 +23,19 @@
 #include "runtime/base/err.h"
 
 enum {
-    LOGIN_FRAME_BYTES_MAX = 64 * 1024, // the longest frame before the first login
-    LOGIN_DEADLINE_MS = 30 * 1000,     // the time for a login, and for each renewal
-    LOGIN_LINGER_MS = 1000,            // the time for which a refused connection stays open
-    LOGIN_API_VERSIONS_MAX = 8,        // the number of ApiVersions requests before the first login
+    // Limit LOGIN_FRAME_BYTES_MAX (Security, bytes): Size of a Kafka request before the client has
+    // logged in.
+    LOGIN_FRAME_BYTES_MAX = 64 * 1024,
+    // Limit LOGIN_DEADLINE_MS (Security, ms): Time in which a Kafka client must complete its login,
+    // and each renewal of it.
+    LOGIN_DEADLINE_MS = 30 * 1000,
+    // Limit LOGIN_LINGER_MS (Security, ms): Time for which a Kafka connection stays open after a
+    // refused login, so that the client can read the error. It closes sooner if the client sends
+    // more.
+    LOGIN_LINGER_MS = 1000,
+    // Limit LOGIN_API_VERSIONS_MAX (Security, count): ApiVersions requests that a Kafka client may
+    // send before it has logged in.
+    LOGIN_API_VERSIONS_MAX = 8,
 };
 
 struct broker;

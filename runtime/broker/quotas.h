@@ -19,7 +19,8 @@
 #include "runtime/base/list.h"
 #include "runtime/broker/metadata/config_resources.h"
 
-// Limit on the clients whose usage is remembered. The least recently seen one is forgotten.
+// Limit QUOTA_CLIENTS_MAX (Broker, count): Users and client ids whose use of their quota is
+// tracked. Beyond this, the usage of the longest idle one is reset.
 #define QUOTA_CLIENTS_MAX 10000
 // Cap on one throttle time, because a client's disconnect goes unnoticed while it is throttled. Any
 // remaining excess throttles its next request.

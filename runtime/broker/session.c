@@ -28,6 +28,8 @@
 
 // Bounds on the memory of a client that has not logged in: of the requests before a new frame, and
 // of one decoded request.
+// Limit STRANGER_QUEUE_BYTES_MAX (Security, bytes): Memory for the requests of one Kafka connection
+// that wait for the result of its login.
 enum { STRANGER_QUEUE_BYTES_MAX = 16 * 1024, STRANGER_ARENA_BYTES_MAX = 256 * 1024 };
 
 // The API of a request whose decoding has been deferred.

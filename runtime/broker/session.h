@@ -20,8 +20,9 @@
 #include "runtime/wire/wire.h"
 #include "runtime/wire/messages.h"
 
-// A connection whose unanswered requests take more memory is not read, so that it cannot use up the
-// budget of all.
+// Limit SESSION_BYTES_MAX (Broker, bytes): Memory for the unanswered requests of one Kafka
+// connection. At the limit, the server pauses reading from that connection, so that it cannot use
+// up the budget of all.
 #define SESSION_BYTES_MAX (32 * 1024 * 1024)
 
 struct local_call;

@@ -14,6 +14,10 @@
 
 #include "runtime/base/assert.h"
 
+// Limit PATTERN_BYTES_MAX (Broker, bytes): Length of a subscription pattern with
+// `group.protocol=consumer`. A longer one gets 128 INVALID_REGULAR_EXPRESSION. That error also goes
+// to a pattern that needs more than about 2 million steps to match all topics, even if later topics
+// cause that.
 #define PATTERN_BYTES_MAX 4096
 #define WORK_MAX 20000000 // limit on matching work, in units of a few nanoseconds
 #define ITEMS_PER_NAME_MAX 4000

@@ -6,6 +6,8 @@
 
 #include "runtime/base/bytes.h"
 
+// Limit CREDENTIAL_HEADER_BYTES_MAX (Security, bytes): Length from which the HTTP header
+// `Authorization` is refused with status 401.
 enum { CREDENTIAL_HEADER_BYTES_MAX = 8192 }; // a JWT with many claims takes several KiB
 
 enum credential_scheme {

@@ -16,6 +16,8 @@
 #include "runtime/http/http_internal.h"
 #include "runtime/io/tls_session.h"
 
+// Limit NEWCOMERS_MAX (Security, count): TLS connections to the HTTP port, and likewise to the
+// registry, that have not yet sent a request. The oldest of them is closed to admit another.
 enum { NEWCOMERS_MAX = 1024 };
 
 // The state of a connection with TLS. One without TLS has none.

@@ -15,6 +15,8 @@
 #include "runtime/auth/shared_session.h"
 #include "runtime/http/caller.h"
 
+// Limit SESSIONS_MAX (Security, count): Console sessions that one server keeps, and at most 4 for
+// each user or token.
 enum { SESSIONS_MAX = 32 };
 
 struct console_session {

@@ -3,6 +3,10 @@
 // The scopes and permissions that a route can require. A caller needs both: the scope says what
 // kind of request it may send at all, and the permission applies to the job, topic, group or
 // subject that the request names. caller.c has the tokens and ACLs that grant each permission.
+//
+// Errors do not name a hidden job: if min_position times out at a hidden upstream job, the 504
+// names the queried one, and only the log names both jobs that claim one path. The body of a
+// refused request is not stored, unless the refusal is about a job or topic that only it names.
 #ifndef LEAT_HTTP_PERMISSION_H
 #define LEAT_HTTP_PERMISSION_H
 

@@ -19,7 +19,13 @@
 #define SWEEP_MS 1000
 #define STALL_SHARE 12
 #define LINGER_MS 1000 // how long a peer has to close after the last reply
+// Limit HANDSHAKES_MAX (Security, count): TLS handshakes of Kafka clients at once, on up to 4
+// threads. Further ones wait, and the newest goes first. Meanwhile, clients that have kept the
+// server waiting for 2 s are closed: one for each new connection, and ten more per second. At
+// `max.connections`, the oldest unfinished handshake makes room for a new connection.
 #define HANDSHAKES_MAX 256
+// Limit HANDSHAKE_MS_MAX (Security, ms): Time in which a Kafka client must complete its TLS
+// handshake, for which it may send 64 KiB.
 #define HANDSHAKE_MS_MAX 10000
 
 void net_config_default(struct net_config *c)

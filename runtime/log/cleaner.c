@@ -10,6 +10,9 @@
 // covered by its checksum, so only a gapless sequence shows that it is right and that no segment is
 // missing.
 //
+// Also unlike Kafka, the headers of a producer's last five batches stay until it gets a new epoch
+// or expires, and with them the markers of its last transactions. Kafka keeps only the last header.
+//
 // Every batch is verified before it is copied or rewritten. Damage ends the pass and is left as is.
 //
 // The file `cleaner-point`, big-endian: int64 offset, int64 due ms, uint32 CRC-32C of both. It is
@@ -230,7 +233,7 @@ static bool is_mapped(const struct pass *c, size_t i)
 }
 
 // Returns whether `s` may join the new segment. With time-based retention only segments of similar
-// age are merged, since a segment expires with its newest record.
+// age, within a quarter of the retention, are merged: a segment expires with its newest record.
 static bool may_merge(struct pass *c, const struct segment *first, const struct segment *s)
 {
     struct partition *p = c->p;

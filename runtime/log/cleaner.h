@@ -8,6 +8,9 @@
 //   cleaner.c        one pass over the segments
 //   segment_swap.c   replacing old segments with new ones
 //
+// The scheduler looks for work when a segment is rolled, when a setting changes, and every
+// log.cleaner.backoff.ms. After an I/O error in a swap, the partition accepts no more records.
+//
 // Only one thread at a time cleans a partition. Others may append, read and delete meanwhile.
 #ifndef LEAT_LOG_CLEANER_H
 #define LEAT_LOG_CLEANER_H
@@ -16,7 +19,9 @@
 
 #include "runtime/log/partition.h"
 
-// Memory for the key map of one pass. Keys that do not fit are left to later passes.
+// Limit CLEANER_KEY_BYTES_MAX (Broker, bytes): Memory for the keys of one pass of log compaction,
+// which is about 1.5 million keys of 20 bytes. More keys require more passes, and each pass
+// rewrites the part of the partition that is already compacted.
 #define CLEANER_KEY_BYTES_MAX (64 * 1024 * 1024)
 
 struct clean_rule {

@@ -13,6 +13,8 @@
 #include "runtime/wire/codec.h"
 
 // A short request can name the same large item again and again, so arrays stop at this size.
+// Limit ENCODED_BYTES_MAX (Broker, bytes): Size of one Kafka response, apart from the records of a
+// fetch. Beyond it the connection is closed, and the server logs the request's API key.
 #define ENCODED_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 struct writer {

@@ -112,14 +112,18 @@ static int read_landlock(struct loading *x, void *into, const struct value *v)
 
 static const struct server_setting rows[] = {
     {read_permissions, offsetof(struct settings, job_permissions),
-     .term = {"rights", "table",
-              .about =
-                  "What jobs may access, by job name; `\"*\"` is the entry for all others. A "
-                  "job that exceeds its entry does not load. A job without one is not limited.",
-              .example = "rights = { orders = { read = { \"shop.*\" }, write = { \"bills\" } } }"}},
+     .term =
+         {"rights", "table",
+          .about =
+              "What jobs may access, by job name; `\"*\"` is the entry for all others. A job that "
+              "exceeds its entry does not load. A job without one is not limited. The server does "
+              "not start if an entry looks like a misspelling of a job that has none, and warns of "
+              "other entries without a job. On an external cluster, that cluster's ACLs apply too.",
+          .example = "rights = { orders = { read = { \"shop.*\" }, write = { \"bills\" } } }"}},
     {read_patterns, LIST(JOB_ACCESS_READ),
      .term = {"rights.JOB.read", "string[]",
-              .about = "The topics that the job may read: names, or prefixes that end in `*`.",
+              .about = "The topics that the job may read: names, or prefixes that end in `*`. In "
+                       "every list, `*` alone allows everything.",
               .example = "rights = { orders = { read = { \"shop.*\" } } }"}},
     {read_patterns, LIST(JOB_ACCESS_WRITE),
      .term = {"rights.JOB.write", "string[]",
@@ -127,16 +131,22 @@ static const struct server_setting rows[] = {
               .example = "rights = { orders = { write = { \"bills\", \"orders.dead\" } } }"}},
     {read_file_patterns, LIST(JOB_ACCESS_OUTBOX),
      .term = {"rights.JOB.outbox", "string[]",
-              .about = "The SQLite files whose outboxes the job may read and clean.",
+              .about = "The SQLite files whose outboxes the job may read and clean. Relative "
+                       "patterns start at the directory of `leat.lua`. Real paths are compared, so "
+                       "`..` and symbolic links do not lead out of a directory.",
               .example = "rights = { orders = { outbox = { \"/var/lib/shop/*\" } } }"}},
     {read_patterns, LIST(JOB_ACCESS_POSTGRES),
      .term = {"rights.JOB.postgres", "string[]",
-              .about = "The PostgreSQL addresses that the job may use, as the job writes them.",
+              .about = "The PostgreSQL addresses that the job may use, as the job writes them. "
+                       "These are `env:NAME`, `file:PATH` or a URL. After a prefix, `*` stands "
+                       "only for letters, digits, `_` and `-`.",
               .example = "rights = { orders = { postgres = { \"env:SHOP\" } } }"}},
     {read_patterns, LIST(JOB_ACCESS_SCHEMAS),
      .term = {"rights.JOB.schemas", "string[]",
               .about = "The subjects that the job may register. The default is `TOPIC-key` and "
-                       "`TOPIC-value` for the topics that it may write.",
+                       "`TOPIC-value` for the topics that it may write. Using a subject that is "
+                       "already registered needs no permission, but `leat check` asks no registry, "
+                       "and assumes that the job registers each subject of its outputs.",
               .example = "rights = { orders = { schemas = { \"bills-value\" } } }"}},
     {read_patterns, LIST(JOB_ACCESS_SINKS),
      .term = {"rights.JOB.sinks", "string[]",
@@ -145,7 +155,10 @@ static const struct server_setting rows[] = {
               .example = "rights = { orders = { sinks = { \"crm\" } } }"}},
     {settings_read_text, offsetof(struct settings, user),
      .term = {"user", "string",
-              .about = "The system user that `leat serve` becomes when it is started as root.",
+              .about =
+                  "The system user that `leat serve` becomes when it is started as root. The "
+                  "server keeps the capability to bind low ports until it listens, and creates a "
+                  "missing data directory for the user. `leat run` ignores the setting.",
               .example = "user = \"leat\""}},
     {read_landlock, offsetof(struct settings, landlock),
      .term = {"landlock", "boolean|table",
@@ -153,11 +166,21 @@ static const struct server_setting rows[] = {
               .example = "landlock = true"}},
     {read_paths, offsetof(struct settings_landlock, read),
      .term = {"landlock.read", "string[]",
-              .about = "Further files and directories that the server may read.",
+              .about = "Further files and directories that the server may read. It may always read "
+                       "the directories of `leat.lua`, of jobs with their `lib` and `schemas`, and "
+                       "of certificates, tokens, passwords, `--secret`, the files of `sinks` and "
+                       "`file:` addresses. It may also read `/usr`, `/lib`, `/lib64`, `/etc`, "
+                       "`/run`, `/dev/null`, `/dev/urandom`, `/proc/self`, the CPU and memory "
+                       "limits, `~/.pgpass`, `~/.pg_service.conf` and `~/.postgresql`, and what "
+                       "the variables of libpq and OpenSSL, `TZDIR`, `LD_LIBRARY_PATH`, "
+                       "`LEAT_RDKAFKA`, `LEAT_LIBPQ` and `LEAT_LIBCURL` name.",
               .example = "landlock = { read = { \"/srv/certificates\" } }"}},
     {read_paths, offsetof(struct settings_landlock, write),
      .term = {"landlock.write", "string[]",
-              .about = "Further directories that the server may read and write.",
+              .about = "Further directories that the server may read and write. It may always "
+                       "write the directories of SQLite outboxes and of `--ready-file`, and the "
+                       "data directory, which gets SQLite's temporary files unless `SQLITE_TMPDIR` "
+                       "is set. It can create symbolic links only in `jobs` there.",
               .example = "landlock = { write = { \"/var/lib/shop\" } }"}},
 };
 

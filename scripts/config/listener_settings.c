@@ -368,10 +368,12 @@ static const struct server_setting rows[] = {
                        "non-loopback listeners do.",
               .example = "listen = { http = { at = \"127.0.0.1:8080\", tls = false } }"}},
     {read_listener_auth, IN_LISTENER(auth),
-     .term = {"listen.NAME.auth", "boolean|table",
-              .about = "Whether the listener authenticates, or its own `by` and `session`. By "
-                       "default all listeners do once `auth` is set.",
-              .example = "listen = { http = { at = \"127.0.0.1:8080\", auth = false } }"}},
+     .term =
+         {"listen.NAME.auth", "boolean|table",
+          .about =
+              "Whether the listener authenticates, or its own `by` and `session`. Omitted fields "
+              "come from the top-level `auth`. By default all listeners do once `auth` is set.",
+          .example = "listen = { http = { at = \"127.0.0.1:8080\", auth = false } }"}},
     {settings_read_bool, IN_LISTENER(insecure),
      .term = {"listen.NAME.insecure", "boolean",
               .about = "Allows a non-loopback listener to lack TLS or authentication.",
@@ -391,7 +393,10 @@ static const struct server_setting rows[] = {
               .about = "The PEM file with the server's certificate, followed by intermediate ones.",
               .example = "tls = { cert = \"fullchain.pem\", key = \"privkey.pem\" }"}},
     {settings_read_path, IN_TLS(key),
-     .term = {"tls.key", "string", .about = "The PEM file with the unencrypted private key.",
+     .term = {"tls.key", "string",
+              .about = "The PEM file with the unencrypted private key. It is ECDSA, Ed25519, or "
+                       "RSA of at least 2048 bits. A file that every user may write is refused, "
+                       "and one that every user may read is a problem.",
               .example = "tls = { cert = \"tls/server.pem\", key = \"tls/server.key\" }"}},
     {settings_read_path, IN_TLS(clients),
      .term = {"tls.clients", "string",
@@ -400,7 +405,8 @@ static const struct server_setting rows[] = {
               .example = "tls = { cert = \"s.pem\", key = \"s.key\", clients = \"ca.pem\" }"}},
     {settings_read_path, IN_TLS(revoked),
      .term = {"tls.revoked", "string",
-              .about = "The PEM file with the revocation lists of those authorities.",
+              .about = "The PEM file with the revocation lists of those authorities. The issuer of "
+                       "each list must be in `clients`.",
               .example = "tls = { cert = \"s.pem\", key = \"s.key\", clients = \"ca.pem\", "
                          "revoked = \"crl.pem\" }"}},
     {read_names, IN_TLS(common_name),
@@ -414,11 +420,14 @@ static const struct server_setting rows[] = {
               .about = "Turns authentication on for all listeners, including those on loopback.",
               .example = "auth = true"}},
     {read_methods, IN_AUTH(methods),
-     .term = {"auth.by", "string[]",
-              .about =
-                  "The ways to log in: `\"scram\"`, `\"plain\"` and `\"cert\"`. The default "
-                  "is SCRAM, PLAIN over TLS or loopback, and certificates if `tls.clients` is set.",
-              .example = "auth = { by = { \"scram\" } }"}},
+     .term =
+         {"auth.by", "string[]",
+          .about =
+              "The ways to log in: `\"scram\"`, `\"plain\"` and `\"cert\"`. The default is SCRAM, "
+              "PLAIN over TLS or loopback, and certificates if `tls.clients` is set. The server "
+              "does not start if a Kafka listener has no usable method, or would use `\"plain\"` "
+              "beyond loopback without TLS. HTTP accepts tokens with any method.",
+          .example = "auth = { by = { \"scram\" } }"}},
     {read_session, IN_AUTH(session_ms),
      .term = {"auth.session", "string",
               .about = "The time after which a Kafka client must log in again. The default is no "

@@ -425,7 +425,9 @@ static const struct server_setting known[] = {
     {settings_read_listeners, IN(kafka_listen), "--kafka-listen", .default_text = "127.0.0.1:9092",
      .term = {"listen.kafka", "string|table",
               .about = "The listener for Kafka clients: an address, a table, or a list of up to 7. "
-                       "The default is `127.0.0.1:9092`. `--kafka-listen` replaces them all.",
+                       "The default is `127.0.0.1:9092`. `--kafka-listen` replaces them all. Like "
+                       "the options for HTTP and the registry, it keeps the first listener's `tls` "
+                       "and `auth` unless they are `false`, so it never removes protection.",
               .example = "listen = { kafka = \"127.0.0.1:19092\" }"}},
     {settings_read_listeners, IN(http_listen), "--http-listen", .default_text = "127.0.0.1:8080",
      .term = {"listen.http", "string|table",
@@ -444,10 +446,9 @@ static const struct server_setting known[] = {
               .example = "advertise = { kafka = \"localhost:19092\" }"}},
     {read_address, IN(kafka_advertise), "--kafka-advertise",
      .term = {"advertise.kafka", "string",
-              .about =
-                  "The host, or host and port, that the first Kafka listener advertises. The "
-                  "default is the address that the client connected to. `--kafka-advertise` "
-                  "overrides it.",
+              .about = "The host, or host and port, that the first Kafka listener advertises. The "
+                       "default is the address that the client connected to. `--kafka-advertise` "
+                       "overrides it.",
               .example = "advertise = { kafka = \"localhost\" }"}},
     {read_jobs, .term = {"jobs", "string[]",
                          .about = "The job files, as paths or patterns. Each must match a file.",
@@ -564,7 +565,7 @@ static const struct server_setting known[] = {
                   "A file of certificates to trust for that registry, instead of the system's.",
               .example = "registry = { url = \"https://schemas.example\", ca = \"ca.pem\" }"}},
     {read_group, .term = {"metrics", "table", .about = "What `/metrics` shows.",
-                            .example = "metrics = { topics = \"all\" }"}},
+                          .example = "metrics = { topics = \"all\" }"}},
     {read_all, IN(server.all_metrics),
      .term =
          {"metrics.topics", "string",

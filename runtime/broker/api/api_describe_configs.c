@@ -7,6 +7,8 @@
 
 // Limit on the resources in one request, because a response is about a thousand times as large as
 // its request. The limit is high enough to describe all topics and the broker at once.
+// Limit DESCRIBED_MAX (Broker, count): Topics and brokers in one DescribeConfigs request. The
+// remaining ones get 44 POLICY_VIOLATION.
 #define DESCRIBED_MAX (TOPICS_MAX + 2)
 
 static bool is_requested(const struct describe_configs_request_resource *in, const char *name)

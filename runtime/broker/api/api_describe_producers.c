@@ -6,7 +6,8 @@
 #include "runtime/broker/api/api_handlers.h"
 #include "runtime/log/transactions.h"
 
-// Once a response holds this many producers, the remaining partitions get an error.
+// Limit RESPONSE_PRODUCERS_MAX (Broker, count): Producers in one DescribeProducers response. The
+// remaining partitions get 44 POLICY_VIOLATION.
 enum { RESPONSE_PRODUCERS_MAX = 500000 };
 
 static void list_producers(struct request *r, struct partition *p,

@@ -18,7 +18,8 @@
 #include "runtime/broker/api/fetch_gather.h"
 #include "runtime/broker/api/node_view.h"
 
-// Limit on the bytes that one fetch reads from disk on a worker thread. One batch may exceed it.
+// Limit COLD_BYTES_MAX (Broker, bytes): Records that one fetch reads from disk, although one batch
+// may be larger. The next fetch returns the rest.
 #define COLD_BYTES_MAX ((size_t)8 * 1024 * 1024)
 // Extra delay for a batch without records, so that max_wait_ms has passed on the client's clock.
 #define EMPTY_GRACE_MS 10

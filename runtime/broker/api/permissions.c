@@ -14,7 +14,9 @@
 
 enum {
     CACHED_TOPICS = 128,
-    DENIALS_AUDITED_MAX = 100, // per request, which may name a million resources
+    // Limit DENIALS_AUDITED_MAX (Security, count): Denials that the audit log records for one Kafka
+    // request, which may name a million resources.
+    DENIALS_AUDITED_MAX = 100,
     DETAIL_SIZE = 512,
 };
 

@@ -244,6 +244,7 @@ void consumer_classic_join(struct consumer_group *g, const struct group_join *j,
     }
     if (j->member_id.n == 0 && j->id_required) {
         issue_id(g, j->fresh_id);
+        // As in a classic group, the id comes first, so a lost response leaves no member behind.
         out->error_code = KAFKA_MEMBER_ID_REQUIRED;
         out->member_id = j->fresh_id;
         return;

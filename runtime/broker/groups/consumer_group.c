@@ -12,7 +12,9 @@
 #define WAITING_HEARTBEAT_MS 500 // heartbeat interval while a member awaits partitions
 #define SAVE_RETRY_MS 1000
 #define UNSAVED_REMOVALS_MAX 10000 // heartbeats fail if more removals await the disk
-#define ID_BYTES_MAX 1024          // ids are limited, as each stored record repeats them
+// Limit ID_BYTES_MAX (Broker, bytes): Length of a group, member, instance or rack id with
+// `group.protocol=consumer`. A longer one gets 42 INVALID_REQUEST.
+#define ID_BYTES_MAX 1024 // each stored record repeats the ids
 
 struct beat {
     struct consumer_group *group;

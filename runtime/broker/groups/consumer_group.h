@@ -29,8 +29,13 @@
 #include "runtime/broker/topic_list_snapshot.h"
 #include "runtime/wire/messages.h"
 
-#define CONSUMER_PARTITIONS_MAX 100000 // per group; topics beyond this limit stay unassigned
-#define CONSUMER_PATTERNS_MAX 20       // limit on distinct subscription regexes per group
+// Limit CONSUMER_PARTITIONS_MAX (Broker, count): Partitions to which one group with
+// `group.protocol=consumer` subscribes. The remaining topics, in name order, are not assigned, and
+// the server logs a warning.
+#define CONSUMER_PARTITIONS_MAX 100000
+// Limit CONSUMER_PATTERNS_MAX (Broker, count): Distinct subscription patterns in one group with
+// `group.protocol=consumer`. More get 81 GROUP_MAX_SIZE_REACHED.
+#define CONSUMER_PATTERNS_MAX 20
 
 // Member epochs with a special meaning in a heartbeat.
 enum { EPOCH_JOIN = 0, EPOCH_LEAVE = -1, EPOCH_AWAY = -2 /* a static member that will be back */ };

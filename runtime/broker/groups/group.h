@@ -23,10 +23,15 @@
 #include "runtime/base/list.h"
 #include "runtime/wire/errors.h"
 
-// Bounds the subscriptions of a group's members together, and likewise their assignments.
+// Limit GROUP_BYTES_MAX (Broker, bytes): Subscriptions of all members of one consumer group
+// together, and likewise the assignments of a classic group. More get 81 GROUP_MAX_SIZE_REACHED.
 #define GROUP_BYTES_MAX (16 << 20)
+// Limit GROUP_PROTOCOLS_MAX (Broker, count): Assignors that one member of a classic consumer group
+// offers. More get 81 GROUP_MAX_SIZE_REACHED.
 #define GROUP_PROTOCOLS_MAX 32 // per member; the vote compares each with each
-// Limit on the members that one SyncGroup or LeaveGroup names; each is a search of the member list.
+// Limit GROUP_NAMED_MEMBERS_MAX (Broker, count): Members that one SyncGroup or LeaveGroup request
+// names, since each costs a search. More get 81 GROUP_MAX_SIZE_REACHED or 42 INVALID_REQUEST,
+// respectively.
 #define GROUP_NAMED_MEMBERS_MAX 10000
 
 enum group_state { GROUP_EMPTY, GROUP_PREPARING, GROUP_COMPLETING, GROUP_STABLE };

@@ -15,8 +15,13 @@
 
 #include "runtime/broker/journal.h"
 
-// Limit on the memory for offsets of open transactions; above it TxnOffsetCommit is rejected.
-#define PENDING_BYTES_MAX (LEAT_TESTING ? 1024 * 1024 : 128 * 1024 * 1024)
+#if !LEAT_TESTING
+// Limit PENDING_BYTES_MAX (Broker, bytes): Memory for the offsets in all open Kafka transactions.
+// Beyond it, TxnOffsetCommit gets 15 COORDINATOR_NOT_AVAILABLE until some transactions have ended.
+#define PENDING_BYTES_MAX (128 * 1024 * 1024)
+#else
+#define PENDING_BYTES_MAX (1024 * 1024)
+#endif
 
 struct pending {
     size_t bytes;               // the size of all pending records

@@ -15,7 +15,9 @@
 #include "runtime/broker/metadata/config_definitions.h"
 #include "runtime/db/db.h"
 
-#define RESOURCES_MAX 10000 // limit on the resources that have stored settings
+// Limit RESOURCES_MAX (Broker, count): Stored quotas, and other resources with settings. A request
+// that would exceed this gets 44 POLICY_VIOLATION as a whole.
+#define RESOURCES_MAX 10000
 
 // Resource types. The numbers are persisted, and those below 100 are Kafka's.
 enum config_resource {

@@ -35,7 +35,9 @@
 #include "runtime/db/db.h"
 
 #define METADATA_FORMAT VERSION_OF(METADATA_DATABASE)
-#define PARTITIONS_MAX 1000000 // partitions of all topics together; more are refused
+// Limit PARTITIONS_MAX (Broker, count): Partitions of all topics together. More get 44
+// POLICY_VIOLATION. A partition gets its files only when it is first written or fetched.
+#define PARTITIONS_MAX 1000000
 #define PRODUCER_ID_BLOCK 1000
 // At least the last 1,000 deleted topics are remembered in the table `meta`, under this prefix and
 // their name. The value is "COMMAND PARTITIONS", followed by a line NAME=VALUE per setting.

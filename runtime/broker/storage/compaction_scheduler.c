@@ -18,10 +18,17 @@
 #include "runtime/log/partition_replication.h"
 
 enum {
-    RETRY_MS = 60 * 1000,           // delay after a failure; long, as retries may fill the disk
-    NOTES_MAX = 100,                // limit on status messages
+    RETRY_MS = 60 * 1000, // delay after a failure; long, as retries may fill the disk
+    // Limit NOTES_MAX (Broker, count): Notes about log compaction in `leat status` and in
+    // `compaction.notes` of `/status`. They name failures, jobs that compaction waits for, and
+    // readers that have missed records since the server started.
+    NOTES_MAX = 100,
     WARN_INTERVAL_MS = 3600 * 1000, // a reader's missed records are logged at most this often
-    WARNINGS_MAX = 100,             // limit per WARN_INTERVAL_MS; further groups share a warning
+    // Limit WARNINGS_MAX (Broker, count): Warnings per hour that compaction removes records which a
+    // job or group has not read. Each topic and reader gets one per hour, and one more for
+    // tombstones. Further groups share a warning, and are counted in the metrics
+    // `leat_compaction_unread_*`.
+    WARNINGS_MAX = 100,
 };
 
 enum note_kind { NOTE_FAILED, NOTE_PASSED, NOTE_HELD }; // in display order

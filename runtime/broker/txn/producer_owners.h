@@ -6,7 +6,8 @@
 //
 // A full table forgets the least recently used ids of the principal that has the most, so a
 // principal that requests many ids displaces its own. The table is not persisted: a forgotten id,
-// like any id after a restart, belongs to the next principal that uses it.
+// like any id after a restart, belongs to the next principal that uses it. In a cluster, that also
+// applies to the ids that followers give out or have reserved.
 #ifndef LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 #define LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 
@@ -14,6 +15,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+// Limit PRODUCER_OWNERS_MAX (Security, count): Producer ids whose owners the server remembers while
+// ACLs are in force. Beyond this, the principal with the most ids loses its least recently used
+// ones, each of which then belongs to the next principal that uses it. In a cluster, that also
+// applies to the ids that followers give out or have reserved.
 #define PRODUCER_OWNERS_MAX 100000 // about 15 MiB
 
 struct producer_owners;

@@ -22,9 +22,17 @@
 #include "runtime/broker/journal.h"
 #include "runtime/broker/txn/txn_state_machine.h"
 
-// Limits on the number and total size of transactional ids. Beyond them, new ids are rejected.
-#define TXN_IDS_MAX (LEAT_TESTING ? 5000 : 500000)
-#define TXN_ID_BYTES_MAX (LEAT_TESTING ? 1024 * 1024 : 64 * 1024 * 1024)
+#if !LEAT_TESTING
+// Limit TXN_IDS_MAX (Broker, count): Transactional ids, and therefore open transactions. Each id
+// expires after `transactional.id.expiration.ms`. A further one gets 15 COORDINATOR_NOT_AVAILABLE.
+#define TXN_IDS_MAX 500000
+// Limit TXN_ID_BYTES_MAX (Broker, bytes): Total length of all transactional ids. A further id gets
+// 15 COORDINATOR_NOT_AVAILABLE.
+#define TXN_ID_BYTES_MAX (64 * 1024 * 1024)
+#else
+#define TXN_IDS_MAX 5000
+#define TXN_ID_BYTES_MAX (1024 * 1024)
+#endif
 
 struct txn_call {
     struct txn_event event;

@@ -106,14 +106,12 @@ const struct command command_user = {
     .summary = "manage the users that log in with a password",
     .details =
         "A user logs in to the Kafka port with SCRAM or PLAIN, and to HTTP with Basic. The "
-        "password "
-        "is read from --password-file, from a prompt, or from standard input. Only its hashes are "
-        "stored. A PATTERN is a name, a prefix followed by *, or *; the options with one can be "
-        "repeated. `leat acl` grants other permissions.\n"
+        "password is read from --password-file, from a prompt, or from standard input. Only its "
+        "hashes are stored. A PATTERN is a name, a prefix followed by *, or *; the options with "
+        "one can be repeated. `leat acl` grants other permissions.\n"
         "remove closes the user's connections, and removes the ACLs that allow it something. If no "
         "server is running, the command changes the data directory itself, so the first user can "
-        "be "
-        "added before the first start.",
+        "be added before the first start. Run as root, it then acts as the owner of the directory.",
     .examples =
         "  leat user add admin\n"
         "  leat user add billing --generate --read 'shop.*' --group 'billing*' --write bills\n"

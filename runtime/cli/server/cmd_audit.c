@@ -161,9 +161,16 @@ const struct command command_audit = {
     .name = "audit",
     .arguments = "",
     .summary = "print failed logins, denied requests and changes",
-    .details = "Prints the topic " AUDIT_TOPIC ", which a server with `auth` writes, oldest record "
-               "first. It needs the permission to read that topic. With --json each line is the "
-               "stored record.",
+    .details = "Prints the topic " AUDIT_TOPIC
+               ", which a server with `auth` writes, oldest record first. It needs the permission "
+               "to read that topic. With --json each line is the stored record.\n\n"
+               "A record has these fields, with null where one does not apply: time (UTC, of the "
+               "last event), count (of events), verdict, via (kafka, http, registry, or server for "
+               "a start, a signal or the end of a purge), principal, address, operation (Login, "
+               "the missing permission, or the API or route of a change), resource_type, resource, "
+               "detail (the login's mechanism, the denied API or route, or what has changed) and "
+               "reason (as the caller gave it). A failed login has a principal only if that user "
+               "exists, since an unknown name may be a password.",
     .examples = "  leat audit --since -1h\n"
                 "  leat audit --user billing --verdict denied\n"
                 "  leat audit -f --json",

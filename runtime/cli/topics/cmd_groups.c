@@ -188,12 +188,18 @@ const struct command command_groups = {
     .name = "groups",
     .arguments = "[list | show GROUP | reset GROUP]",
     .summary = "show the lag of consumer groups, and reset their offsets",
-    .details = "The lag is the number of offsets that a group has not committed. The time lag "
-               "(`behind`) is the age of the first of those records.\n\n"
-               "reset moves the offsets of a group that has no members: to oldest, newest, an "
-               "offset, a time (2026-01-01T12:00Z, 12:00 for today in UTC, -1h for an hour ago), "
-               "by -N or +N offsets, or with group:NAME to another group's offsets. On a terminal "
-               "it asks for confirmation. The command needs a server with the embedded broker.",
+    .details =
+        "The lag is the number of offsets that a group has not committed. The time lag (`behind`) "
+        "is the age of the first of those records.\n\n"
+        "reset moves the offsets of a group that has no members: to oldest, newest, an offset, a "
+        "time (2026-01-01T12:00Z, 12:00 for today in UTC, -1h for an hour ago), by -N or +N "
+        "offsets, or with group:NAME to another group's offsets. On a terminal it asks for "
+        "confirmation. The command needs a server with the embedded broker.\n\n"
+        "newest stops at the start of an open transaction, and a time selects the first record "
+        "that is not older. A target outside a partition is moved to its start or end, but an "
+        "offset a billion or more beyond the end is rejected as a probable timestamp. If a "
+        "partition is given twice, the last target applies. The reported numbers of records count "
+        "offsets, so they include transaction markers, and aborted and compacted records.",
     .examples = "  leat groups\n"
                 "  leat groups show billing\n"
                 "  leat groups reset billing --to -1h --dry-run\n"

@@ -540,13 +540,19 @@ const struct command command_topics = {
     .name = "topics",
     .arguments = "[[create|readers|settings|set|delete] TOPIC]",
     .summary = "list, create, change and delete topics",
-    .details = "By default a topic keeps records for 7 days: in leat from their arrival, in Apache "
-               "Kafka from their timestamp. Records are counted by offsets, so transaction markers "
-               "count too. --config NAME= with an empty value restores a setting's default. The "
-               "cluster decides how many replicas a new topic has.\n\n"
-               "create and set also accept NAME=VALUE without --config. readers lists the jobs and "
-               "groups that read a topic of the embedded broker, with their lag. delete asks for "
-               "confirmation when it is typed at a terminal, but not in a script.",
+    .details =
+        "By default a topic keeps records for 7 days: in leat from their arrival, in Apache Kafka "
+        "from their timestamp. Records are counted by offsets, so transaction markers count too. "
+        "--config NAME= with an empty value restores a setting's default. The cluster decides how "
+        "many replicas a new topic has.\n\n"
+        "create and set also accept NAME=VALUE without --config. readers lists the jobs and groups "
+        "that read a topic of the embedded broker, with their lag. delete asks for confirmation "
+        "when it is typed at a terminal, but not in a script. list and describe TOPIC are aliases "
+        "for the two listings. Every verb except readers works on any Kafka cluster.\n\n"
+        "Without --partitions, a new topic has one partition, regardless of the broker's "
+        "num.partitions. set adds partitions only if the same command changes no setting, and "
+        "moves no records. set --compact leaves a topic unchanged that is already both compacted "
+        "and deleted by age.",
     .examples = "  leat topics\n"
                 "  leat topics telemetry\n"
                 "  leat topics create telemetry --partitions 6 --retention 30d\n"

@@ -275,9 +275,12 @@ const struct command command_transactions = {
     .name = "transactions",
     .arguments = "[list | describe ID | abort ID]",
     .summary = "show open transactions and the readers they block; abort one",
-    .details = "Jobs and read_committed consumers wait at the first record of an open transaction "
-               "until it ends or times out. ID is the producer's transactional.id. abort discards "
-               "the transaction's records in all its partitions.",
+    .details =
+        "Jobs and read_committed consumers wait at the first record of an open transaction until "
+        "it ends or times out. ID is the producer's transactional.id. abort discards the "
+        "transaction's records in all its partitions.\n\n"
+        "With --json, each transaction has id, state, producer_id, epoch, open_ms, timeout_ms and "
+        "partitions. Each partition has topic, partition, first_offset and holds_readers.",
     .examples = "  leat transactions\n"
                 "  leat transactions describe billing-1\n"
                 "  leat transactions abort billing-1",

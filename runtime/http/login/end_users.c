@@ -9,6 +9,8 @@
 #include "runtime/plan/access/plan_access.h"
 
 // The requests and streams of one user. It is well below the server's limits on those that wait.
+// Limit END_USER_REQUESTS_MAX (Security, count): Requests and live queries of one end user with a
+// JWT on one server. More give status 429 with the code `quota`.
 enum { END_USER_REQUESTS_MAX = 64 };
 
 void end_user_refuse(struct http_call *c)

@@ -25,6 +25,8 @@
 #include "runtime/http/credential_header.h"
 #include "runtime/http/http_internal.h"
 
+// Limit LOGINS_MAX (Security, count): Passwords of HTTP requests that are being checked or delayed,
+// of which 64 may come from one address. More give status 503.
 enum { LOGINS_MAX = 256, LOGINS_PER_ADDRESS_MAX = 64, SESSION_WAIT_MS = 2000 };
 
 #define NOT_ARRIVED "this node has not received the console session yet: try again"

@@ -3,7 +3,7 @@
 """Compares leat's responses with those recorded from Apache Kafka, request by request.
 
     kafka_equivalence.py                 queries leat; differences must be listed in
-                                         docs/broker/compatibility.md
+                                         docs/rules/kafka.md or README.md
     kafka_equivalence.py --show PATTERN  prints both responses to the requests whose names match
     kafka_equivalence.py --accept        saves leat's differences, after that list was updated
     kafka_equivalence.py --record        queries a real Kafka and records its responses again
@@ -37,7 +37,9 @@ from tests.support.server import Server, until
 
 ROOT = Path(__file__).resolve().parents[3]
 ANSWERS = ROOT / "tests/interop/clients" / "answers"
-DOCS = ROOT / "docs" / "broker" / "compatibility.md"
+DOCS = ROOT / "docs/rules/kafka.md"
+APIS = ROOT / "docs/reference/kafka-apis.md"
+README = ROOT / "tests/interop/clients/README.md"
 VOLATILE = {"throttle_time_ms", "host", "port", "cluster_id", "rack", "error_message",
             "client_host", "supported_features", "finalized_features",
             "api_keys", "finalized_features_epoch", "zk_migration_ready", "node_endpoints",
@@ -226,24 +228,25 @@ def of_leat(codec: Codec, others: dict[str, range]) -> tuple[dict[str, str], dic
 
 # --- differences ----------------------------------------------------------------------------------
 
-def table(heading: str) -> list[list[str]]:
-    """Returns the cells of the last table below a heading of the compatibility page."""
-    section = DOCS.read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+def table(page: Path, heading: str) -> list[list[str]]:
+    """Returns the cells of the last table between a heading and the next one."""
+    section = page.read_text().split(f"## {heading}\n")[1].split("\n#")[0]
     lines = section.split("| --- |")[-1].splitlines()[1:]
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines if line[:1] == "|"]
 
 
 def on_purpose() -> list[str]:
     """Returns the name patterns of the requests whose responses may differ."""
-    rows = table("Where leat differs from Kafka")
+    rows = table(DOCS, "Where leat differs from Kafka")
+    rows += table(README, "Differences in unusual requests")
     return [pattern for row in rows for pattern in re.findall(r"`([^`]+)`", row[-1])]
 
 
 def check_versions(served: dict[str, range]) -> list[str]:
     """Compares the documented table of APIs with the versions that the server supports."""
-    written = {row[0]: row[2] for row in table("APIs and versions")}
+    written = {row[0]: row[2] for row in table(APIS, "APIs and versions")}
     told = {api: f"{r.start}-{r.stop - 1}" for api, r in served.items()}
-    return [f"{DOCS.name} says {api} {written.get(api)}, and the server {told.get(api)}"
+    return [f"{APIS.name} says {api} {written.get(api)}, and the server {told.get(api)}"
             for api in sorted(written.keys() | told.keys()) if written.get(api) != told.get(api)]
 
 
@@ -261,7 +264,7 @@ def compare(kafka: dict[str, str], leat: dict[str, str]) -> list[str]:
     for pattern in allowed:
         names = [n for n in leat if fnmatch(n, pattern)]
         if all(leat[n] == kafka.get(n) for n in names):
-            wrong.append(f"'{pattern}' is in {DOCS.name}, but there is no difference")
+            wrong.append(f"'{pattern}' is documented, but there is no difference")
     return wrong
 
 
@@ -272,7 +275,7 @@ def main() -> int:
     kafka = load(ANSWERS / "kafka.txt")
     leat, versions = of_leat(codec, served(kafka))
     if "--record" in sys.argv or "--accept" in sys.argv:
-        save(ANSWERS / "leat.txt", "Deliberate differences (docs/broker/compatibility.md)",
+        save(ANSWERS / "leat.txt", "Deliberate differences (docs/rules/kafka.md)",
              {n: a for n, a in leat.items() if a != kafka.get(n)})
     if "--show" in sys.argv:
         for name in leat:

@@ -3,7 +3,7 @@
 """Compares leat's permission checks with those of Apache Kafka and its StandardAuthorizer.
 
     kafka_permissions.py           queries leat; differences must be listed in
-                                   docs/security/permissions.md
+                                   docs/rules/permissions.md
     kafka_permissions.py --accept  saves leat's differences, after that list was updated
     kafka_permissions.py --record  queries a real Kafka and records its responses again
     kafka_permissions.py --live    compares with a real Kafka instead of the recorded responses
@@ -29,7 +29,7 @@ from tests.support.server import ROOT, until
 
 KAFKA_FILE = ROOT / "tests/interop/clients/answers/permissions_kafka.txt"
 LEAT_FILE = ROOT / "tests/interop/clients/answers/permissions_leat.txt"
-DOCS = ROOT / "docs/security/permissions.md"
+DOCS = ROOT / "docs/rules/permissions.md"
 PRINCIPALS = [q.SUPER, *q.USERS]
 TRANSIENT = {14, 15, 16, 51}  # a coordinator is loading, or busy with the previous request
 NAMES = {"name", "topic", "topic_name", "group_id", "key", "transactional_id", "resource_name"}
@@ -216,7 +216,7 @@ def main():
     leat = of_leat(PRINCIPALS)
     different = {key: text for key, text in leat.items() if text != kafka.get(key)}
     if "--accept" in sys.argv:
-        save(LEAT_FILE, "Deliberate differences (docs/security/permissions.md)", different)
+        save(LEAT_FILE, "Deliberate differences (docs/rules/permissions.md)", different)
     findings = rows(mismatches(kafka, leat)) + undocumented(different)
     if BUILD != "release":
         caught = mismatches(kafka, of_leat(["nobody"], "acl_always_allows"))

@@ -5,7 +5,7 @@
     tests/interop/clients/schema_registry_serializers.py              all clients
     tests/interop/clients/schema_registry_serializers.py confluent    those named
 
-The matrix is summarized in docs/broker/compatibility.md. A driver (client_driver_control.py) takes
+The matrix is summarized in docs/rules/kafka.md. A driver (client_driver_control.py) takes
 the addresses of broker and registry, and supports these steps. KIND is AVRO or JSON; JSON contains
 no spaces.
 

@@ -5,7 +5,7 @@
     secure_client_matrix.py                        everything
     secure_client_matrix.py sarama java-4 plain    these clients in these scenarios
 
-The matrix is summarized in docs/security/clients.md. LEAT is the path of the binary.
+The matrix is summarized in README.md. LEAT is the path of the binary.
 """
 
 import argparse

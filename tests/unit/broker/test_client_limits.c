@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tests the limits in docs/broker/limits.md: what a client sees when it reaches one, and that other
-// clients are still served.
+// Tests the limits in docs/reference/limits.md: what a client sees when it reaches one, and that
+// other clients are still served.
 #include "tests/unit/broker/broker_fixture.h"
 
 #include <unistd.h>
