@@ -12,6 +12,9 @@
 // Only the old plan can read the old accumulators, so the database must have its code.
 //
 // SQLite keeps the undo log of a statement in memory, so no statement changes more than a few rows.
+//
+// In a sliding window, a new result also counts the earlier records in the window if an existing
+// result has the same argument.
 #ifndef LEAT_PROJECTIONS_DEPLOY_NEW_RESULTS_H
 #define LEAT_PROJECTIONS_DEPLOY_NEW_RESULTS_H
 

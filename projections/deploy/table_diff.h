@@ -2,6 +2,15 @@
 //
 // Compares the tables of two versions of a job by primary key, and decides whether the changes
 // between the versions explain a difference. Both databases must be at the same input offsets.
+//
+// These explain a difference:
+//
+//   - The table or something upstream has changed, now or earlier in place.
+//   - Some records are parked in only one version, and the new table lacks no more rows than that.
+//   - The inputs have lost records, which is an objection of its own.
+//   - changes { latest = true } feeds the table, so its rows depend on commit boundaries.
+//
+// The row counts, examples and `columns_not_compared` are reported under `comparison.tables`.
 #ifndef LEAT_PROJECTIONS_DEPLOY_TABLE_DIFF_H
 #define LEAT_PROJECTIONS_DEPLOY_TABLE_DIFF_H
 

@@ -1,7 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The manifest of one backup: each file of a data directory as a list of chunks (pieces), and the
-// offsets of its topics and jobs. docs/operate/backup-reference.md has its JSON. There is no I/O.
+// offsets of its topics and jobs. There is no I/O. Its JSON has these fields:
+//
+//   backup, taken,   the backup's number, its time, and the id of the broker or cluster
+//   cluster
+//   partitions       the `start` and `end` offset of each partition
+//   jobs             for each version, the `next` offset of its `inputs`, and the number of records
+//                    `made` and `published` for its `outputs`; `erased_ms`, the time of its last
+//                    erasure, if any; with shards, also `shard` and `shards`
+//   left_out         the jobs and shards that the backup lacks, if any
+//   files            the `path`, `bytes` and `pieces` of each file, which is their concatenation. A
+//                    piece is named by its digest, as `b2sum -l 256` prints it. A verified segment
+//                    has `batches`, which is "intact" or "damaged", and if intact its `end` offset.
+//                    The file next to a gap counts as damaged
 #ifndef LEAT_BACKUP_MANIFEST_H
 #define LEAT_BACKUP_MANIFEST_H
 

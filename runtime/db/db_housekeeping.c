@@ -11,6 +11,9 @@
 //   RETURNING  few free pages are left                IN_USE, with a longer delay
 //
 // The delay grows so that a job which fills and empties a table in cycles keeps its pages.
+//
+// Standbys return pages too. Partly filled pages are not merged. A WAL is overwritten after its
+// checkpoint, and one of more than QUIET_WAL_BYTES is truncated after QUIET_MS without a commit.
 #include "runtime/db/db_housekeeping.h"
 
 #include <sys/stat.h>

@@ -5,6 +5,9 @@
 //
 //   verify_partition.c           the directory: which segments must exist, and the small files
 //   verify_segment.c   one segment: checksums, the sequence of offsets and epochs, its index
+//
+// Segments are read with O_DIRECT where possible, so that the page cache cannot hide damage, and
+// keeps the data that consumers need.
 #ifndef LEAT_LOG_VERIFY_PARTITION_H
 #define LEAT_LOG_VERIFY_PARTITION_H
 

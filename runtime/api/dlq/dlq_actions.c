@@ -339,7 +339,10 @@ const struct http_route route_decide = {
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
     .summary = "Retries, edits, restores or skips parked records. For ids the response has the "
-               "outcomes; for a filter it is 202 with a task, or with `tasks` for several shards.",
+               "outcomes; for a filter it is 202 with a task, or with `tasks` for several shards. "
+               "A job runs one task at a time: an identical request returns the same task, and a "
+               "different one gets 409. A `selection` whose records have changed since the dry "
+               "run also gets 409, which makes a skip with a filter safe to repeat.",
     .shards = HTTP_SHARDS_EACH,
     .members = {{"do", HTTP_TEXT, "retry, edit, undo or skip", HTTP_REQUIRED},
                 {"job", HTTP_TEXT, "the job that has parked the records", HTTP_REQUIRED},

@@ -167,7 +167,9 @@ const struct http_route route_task = {
     .name = "get_task",
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_FILTERED,
-    .summary = "Reports a task's progress, and which records have failed again.",
+    .summary = "Reports a task's progress, and which records have failed again. Its state is "
+               "running, stopping, done, stopped, or failed with the reason in `why`. A task "
+               "ends when its job is reloaded, and does not resume after a restart.",
     .events = "progress",
     .quick = true,
     .handle = show,

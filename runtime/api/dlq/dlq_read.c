@@ -355,7 +355,8 @@ const struct http_route route_parked_record = {
     .permission = PERMIT_READ_JOB,
     .shards = HTTP_SHARDS_EACH,
     .summary = "Returns a parked record with its values as strings, and the first 100 records that "
-               "it blocks. A value that has a schema is returned as JSON.",
+               "it blocks. A value that has a schema is returned as JSON. If the job has made "
+               "the value, `derived` is true, and `entry` says where a retry continues.",
     .confirmed = true,
     .handle = show,
 };

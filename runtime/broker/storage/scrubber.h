@@ -12,6 +12,9 @@
 // restarted server does not always read the same ones.
 //
 // Every second, the thread also collects the damage that reads have found (log/read_damage.h).
+//
+// The first pass begins at most 10 minutes after the start. Up to 1,000 damaged files are counted,
+// and while there is one, /status has "storage":{"state":"damaged","why":...}.
 #ifndef LEAT_BROKER_STORAGE_SCRUBBER_H
 #define LEAT_BROKER_STORAGE_SCRUBBER_H
 

@@ -389,7 +389,13 @@ const struct command command_purge = {
                "on every node. It also removes all decided commands, and the versions that were "
                "kept for a rollback. This cannot be undone, so it shows a preview and asks first. "
                "Once it has begun, a purge continues in the server, also after a restart. Its "
-               "report lists what was removed, what the job has kept, and what was not reached.",
+               "report lists what was removed, what the job has kept, and what was not reached.\n"
+               "--yes is required without a terminal. Erasures after the preview wait for the "
+               "next purge. If another purge is running, the command waits for it and then "
+               "starts its own. A purge is refused during a rollback, and a rebuild starts again "
+               "after it. A PostgreSQL source disconnects while its stored rows are rewritten. "
+               "With --kafka and --replicate, transaction.timeout.ms must allow one second for "
+               "each 10 MB.",
     .examples = "  leat purge customers --dry-run\n"
                 "  leat purge customers --yes --reason \"request 4711\"\n"
                 "  leat purge customers --status",

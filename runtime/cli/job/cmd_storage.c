@@ -62,7 +62,13 @@ const struct command command_storage = {
     .summary = "show what uses a job's disk space",
     .details = "Lists the bytes of the running version's tables, indexes, histories, views, "
                "operator state, system tables and free pages, and those of write-ahead logs, the "
-               "spool and other versions. It reads the whole database, and needs no server.",
+               "spool and other versions. It reads the whole database, and needs no server.\n"
+               "The spool has the stored rows from PostgreSQL. `view stages` are a materialized "
+               "view's intermediate results, and a `search index` includes its copy of the text. "
+               "An aggregate that keeps its state in its table counts as that table. "
+               "`unmeasured` are the pages that were not read within 20 seconds. `total` is "
+               "below the sum while new pages are only in the write-ahead log. Each shard is "
+               "listed separately.",
     .examples = "  leat storage orders\n"
                 "  leat storage orders --json",
     .min_positional = 1,

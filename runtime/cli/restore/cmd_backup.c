@@ -430,7 +430,10 @@ const struct command command_backup = {
                "into DIR, which may be a mounted bucket. Backups are incremental: only what DIR "
                "lacks is written, but each backup can be restored or removed on its own. The "
                "command runs on the server's machine and may be killed at any time. If it copies "
-               "damaged records, it warns and removes no older backups.\n"
+               "damaged records, it warns and removes no older backups. Nor does --keep remove "
+               "any while a partition or meta.db is damaged. The command needs about three file "
+               "descriptors for each segment, and room for a copy of the databases. It fails on "
+               "a damaged copy of a replicated job, or if a cluster's leader changes.\n"
                "  list   shows the backups with their numbers\n"
                "  verify reads all backups, or backup N, and checks the checksums\n"
                "  remove removes the given backups, or with --keep all but the newest",

@@ -396,7 +396,14 @@ const struct command command_verify = {
                "standby's, are compared with their checksums. A running server does that, and "
                "rebuilds a damaged copy. A running server is also told about damaged partitions, "
                "which a node of a cluster then copies from another node. It also compares the "
-               "jobs' mirrors in PostgreSQL with their tables.",
+               "jobs' mirrors in PostgreSQL with their tables.\n"
+               "--json prints one object with `state` (sound, damaged or unchecked), `findings`, "
+               "and the counts databases, partitions, segments, records, bytes, views, "
+               "views_not_compared and copies_not_compared. A finding has kind, damage, file, "
+               "why and advice, and where known topic, partition, position, bytes, first_offset "
+               "and next_offset, the first unaffected one. A view is not compared if it has "
+               "errors, is about to be rebuilt, or differs and depends on an order that its SQL "
+               "leaves open.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
                 "  leat verify /mnt/snapshot/leat --records",

@@ -17,6 +17,11 @@
 // (COMPLETE_MARK), and NOTES_MAX notes exist, the writes to all other entities are pooled in one
 // note. It stands for each entity that a retried record has not locked from the start.
 // A record whose skip was undone (UNTRACKED_MARK) may have been overtaken at any entity.
+//
+// The check errs on the safe side, and its message then says that the record may overwrite newer
+// data. That happens if an edit or a reload makes a retry write an entity of the pooled note, and
+// after millions of distinct rows, since notes are hashed into 16 million slots. A ctx.db:sql
+// statement that writes is assumed to overwrite those of later records with the same key.
 #include "runtime/engine/dlq/parking.h"
 
 #include <stdio.h>

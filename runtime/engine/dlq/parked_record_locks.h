@@ -11,7 +11,9 @@
 #include "runtime/base/ordered_set.h"
 #include "runtime/engine/store.h"
 
-enum { RECORD_LOCKS_MAX = 128 }; // the most locks of one parked record, besides that on its own key
+// Limit RECORD_LOCKS_MAX (Jobs, count): Rows and keys that one parked record locks, besides its own
+// key. Later records can overtake it on any others.
+enum { RECORD_LOCKS_MAX = 128 };
 
 // Whether a use of an entity takes a lock. This is not stored.
 enum touch_lock {

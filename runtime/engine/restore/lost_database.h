@@ -9,6 +9,10 @@
 //
 // An outbox in SQLite is read like a topic, by the numbers of its rows. PostgreSQL has no place in
 // a position. A job without input topics stops matching when it has first read all its input.
+//
+// The records of a PostgreSQL outbox are matched by their row's id, among the job's last million
+// records in each partition. After a switch, the version that ran last recovers. Until it has,
+// other versions are refused, and retired ones answer no queries in its place.
 #ifndef LEAT_ENGINE_RESTORE_LOST_DATABASE_H
 #define LEAT_ENGINE_RESTORE_LOST_DATABASE_H
 

@@ -16,6 +16,10 @@
 // A probe therefore runs a failed record twice before it rolls back. If the second run advances all
 // counters, a key that both runs use downstream of them is not drawn, and is locked. The exception
 // is a table that gets another row in the second run, which may just look up the previous number.
+//
+// A function counts as a counter if it reads a constant row, and passes a row that it has not built
+// to that table's put. A retry that reads a constant row before it writes continues from the newest
+// value, and is not overtaken. One that only writes the row can store an older value.
 #ifndef LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 #define LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 

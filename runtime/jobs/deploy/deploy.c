@@ -39,7 +39,9 @@
 #include "scripts/code_items.h"
 #include "scripts/script.h"
 
-// The number of deployments that `leat rollback` can undo, and the room for all but the last.
+// Limit HISTORY_MAX (Jobs, count): Deployments of a job that `leat rollback` can undo.
+// Limit HISTORY_BYTES_MAX (Jobs, bytes): The earlier code that a job keeps for `leat rollback`.
+// Older deployments that exceed it cannot be undone, but the last one always can.
 enum { HISTORY_MAX = 10, HISTORY_BYTES_MAX = 256 * 1024 };
 enum { CARRY_COPIES = 3, MIB = 1024 * 1024 };
 

@@ -5,6 +5,12 @@
 // them, so that the next purge can search again, and drops each one when its value is gone: a
 // hash confirms a guess. So a value is found even after its row has changed, or its delivery has
 // become a dead letter.
+//
+// A value is distinct if it has at least 16 bytes, or 6 bytes with a digit or an @; a number needs
+// 8 digits. No event that stays may have it in a `personal` field either (shared_values.c), except
+// an event of another kind of entity that has or names the erased id, such as an order. The key of
+// an object in a personal field counts as a value if it has an @ after its start, or 9 digits in a
+// row.
 #ifndef LEAT_JOBS_ERASURE_ERASED_VALUES_H
 #define LEAT_JOBS_ERASURE_ERASED_VALUES_H
 

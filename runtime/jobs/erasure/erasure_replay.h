@@ -2,6 +2,11 @@
 //
 // Applies a restored list of erasures to a running job, on a single server without clients
 // (server/erasure/private_run.h). The job must have caught up before each call.
+//
+// The erasing events that the backup lacks happen again without `decide`. What an entity got after
+// its erasure is not erased. An entity that the backup lacks stays in later exports, and loses its
+// refused and parked commands. If other jobs send this one commands, the erasures happen one by
+// one, at about 10 per second, so that one which a saga has just repeated is left out.
 #ifndef LEAT_JOBS_ERASURE_ERASURE_REPLAY_H
 #define LEAT_JOBS_ERASURE_ERASURE_REPLAY_H
 

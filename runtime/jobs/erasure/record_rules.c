@@ -16,6 +16,9 @@
 //
 // * In a job without entities, always.
 //
+// These failed deliveries stay: those of the erasing command, updates of a row that no DELETE
+// follows, and one that blocks more erased data.
+//
 // In a row that is not tied, only a distinct value counts (enum match).
 #include "runtime/jobs/erasure/record_sweep.h"
 

@@ -2,6 +2,11 @@
 //
 // The part of `leat restore` that stores lists of erasures in the restored jobs, and quarantines
 // those until a server has applied them (server/erasure/private_run.h).
+//
+// A list that is incomplete, edited, or of another job or cluster is refused before anything is
+// restored. If a backup has a job's topics but not its database, the list still applies: the job is
+// first computed from its events. A job that only reads erased events, and is restored with --job,
+// catches up before the ports open but is not purged.
 #ifndef LEAT_JOBS_ERASURE_RESTORE_QUARANTINE_H
 #define LEAT_JOBS_ERASURE_RESTORE_QUARANTINE_H
 

@@ -34,6 +34,10 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/record/json_put.h"
 
+// Limit TASKS_MAX (HTTP, count): Bulk actions on parked records that a server keeps under
+// `/v1/tasks`, until it exits.
+// Limit FAILURES_MAX (HTTP, count): Records that have failed again which a bulk action lists under
+// `/v1/tasks`.
 enum { TASKS_MAX = 16, FAILURES_MAX = 100, STOP_WAIT_S = 10 };
 
 // --- one task ---

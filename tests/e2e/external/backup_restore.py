@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests jobs whose database and topics differ in age (see docs/operate/backup-reference.md)."""
+"""Tests jobs whose database and topics differ in age (see docs/rules/backups.md)."""
 import itertools
 import json
 import shutil

@@ -14,6 +14,11 @@
 // Two things are not compared: outputs older than the first record that retention or compaction has
 // left in a partition, and topics whose records depend on the clock or on commit boundaries.
 // A topic that the old version does not write has no differences, and its outputs are not counted.
+//
+// Nor are these: dead letters and outputs to a topic that the job reads, unless the code that
+// produces them has changed; and all outputs of unchanged code, if earlier code has published
+// others. Records of other jobs are passed over if this job's operators are unchanged and the
+// topics have each of its outputs. Otherwise the examples attribute them to the running version.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
 #define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
 

@@ -34,6 +34,11 @@
 // An operator is watched only if it or its upstream has changed or reads the clock, the old version
 // has parked records, or it has suppressed items. The outputs of its firings wait in _leat_owed.
 // When they are many, those of items that the old version no longer has are dropped.
+//
+// A timer's name is new if it is a string in the new code only. If the input of unchanged timer
+// code has changed, and the new version has fired a timer that the old one has pending, the old
+// timer may be a later one. That is an objection. The firing is published, unless only a `where`
+// has changed.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
 
