@@ -343,8 +343,11 @@ static const struct setting settings[] = {
      .about = "The request's method; without it, `\"POST\"`. A `\"GET\"` has no body.",
      .example = ":http(\"crm\", { method = \"PUT\" })"},
     {SETTING("path", TEXT, struct plan_http, path),
-     .about = "A path to append to the sink's URL. A segment or a value of the query `:name` "
-              "is replaced by that field, and `:$key` by the record's key, percent-encoded.",
+     .about = "A path to append to the sink's URL. A segment or a value of the query such as "
+              "`:id` or `:customer.id` is replaced by that field, and `:$key` by the record's "
+              "key, percent-encoded. A query in the sink's URL comes first. The record is parked "
+              "if such a field is nil, or if a segment would be empty, `.` or `..`. A receiver "
+              "that decodes `%2F` before it routes a request must reject such values itself.",
      .example = ":http(\"crm\", { path = \"/orders/:id\" })"},
     {SETTING_ARRAY("parameters", EXPRS, struct plan_http, parameters, n_parameters),
      .flags = SETTING_DERIVED | SETTING_QUIET},
@@ -353,20 +356,25 @@ static const struct setting settings[] = {
               "sends them unordered.",
      .example = ":http(\"crm\", { key = \"customer\" })"},
     {SETTING_ARRAY("headers", COLUMNS, struct plan_http, headers, n_headers),
-     .about = "An expression for each header; nil leaves it out. The record's own headers are not "
-              "sent.",
+     .about = "An expression for each header; nil leaves it out. The record's own headers are "
+              "not sent. A constant is written `\"'shop'\"`. A control character in a value "
+              "parks the record. A job cannot set `Host`, `Authorization`, the headers that "
+              "frame or sign the request, or those that `leat.lua` sets.",
      .example = ":http(\"crm\", { headers = { [\"X-Event\"] = \"type\" } })"},
     {SETTING("id", EXPR, struct plan_http, id), .given = SETTING_PLACE(struct plan_http, has_id),
      .about = "A business id from which the delivery's id is derived, instead of from its input "
-              "record and its body.",
+              "record and its body. It must identify the event, because the receiver discards "
+              "every later record that has it.",
      .example = ":http(\"crm\", { id = \"id\" })"},
     {SETTING("batch", INTEGER, struct plan_http, sink.batch),
      .flags = SETTING_POSITIVE | SETTING_WHEN, .fallback = 1,
      .about = "The most records in one request, up to 1,000. Above 1, the body is an array of "
-              "`{id, key, data}`.",
+              "`{id, key, data}`. A batch cannot be combined with `reply`, path parameters, "
+              "computed headers, `deletions` or a body other than JSON.",
      .example = ":http(\"crm\", { batch = 100 })"},
     {SETTING("accept", VALUE, struct plan_http, accept), .flags = SETTING_WHEN, .type = "integer[]",
-     .about = "The statuses besides 2xx that complete a delivery.",
+     .about = "The statuses besides 2xx that complete a delivery. Add 303 if the receiver "
+              "reports success with it, or 404 for a repeated `DELETE`.",
      .example = ":http(\"crm\", { accept = { 402 } })"},
     {SETTING("reply", TEXT, struct plan_http, sink.reply),
      .about = "The topic to which `{id, status, headers, body, request}` is published once for "
@@ -377,11 +385,15 @@ static const struct setting settings[] = {
      .example = ":http(\"crm\", { method = \"PUT\", path = \"/:$key\", deletions = \"DELETE\" })"},
     {SETTING("format", CHOICE, struct plan_http, format),
      .given = SETTING_PLACE(struct plan_http, has_format), .choices = format_names,
-     .about = "How bodies are written. With a Protobuf schema, `\"json\"` is its JSON mapping.",
+     .about = "How bodies are written. With a Protobuf schema, `\"json\"` is its JSON mapping. "
+              "That mapping has lowerCamelCase names, 64-bit integers in strings and times as "
+              "RFC 3339, and leaves out unknown fields. It parks a record with an `Any` whose "
+              "message the schema does not import.",
      .example = ":http(\"crm\", { format = \"msgpack\" })"},
     {SETTING("schema", SCHEMA, struct plan_http, schema),
      .about = "The inline schema or the subject that every body must conform to. Bodies have no "
-              "schema id.",
+              "schema id. Nothing is registered, so Avro and Protobuf need a subject or a file "
+              "that the receiver has too.",
      .example = ":http(\"crm\", { schema = order })"},
     {SETTING("proto", TEXT, struct plan_http, schema.proto), .flags = SETTING_OWN_HASH,
      .about = "The `.proto` file with which bodies are written as Protobuf.",

@@ -407,26 +407,34 @@ static const struct setting settings[] = {
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
      .about = "The name of an entry of `sinks` in `leat.lua`."},
     {SETTING("table", TEXT, struct postgres_target, table),
-     .about = "The table in PostgreSQL, with or without its schema. A stream requires it; a mirror "
-              "has the name of its table or view by default.",
+     .about = "The table in PostgreSQL, with or without its schema. A stream requires it; a "
+              "mirror has the name of its table or view by default. As in SQL, a part without "
+              "double quotes becomes lower case.",
      .example = "orders:into(totals)\ntotals:postgres(\"bi\", { table = \"shop.totals\" })"},
     {SETTING("columns", TEXT, struct postgres_target, columns), .flags = SETTING_QUIET,
      .about =
          "For a stream: the columns with their leat types. Each gets the field of its name, or "
-         "NULL. One of the type `delivery_id` gets the row's id, by which repeats are discarded.",
+         "else the part of the `:by` key with that name, or else NULL, even if the column has a "
+         "default. Names keep their case. A job does not load if a schema or a `:select` shows "
+         "that no record can fill a column, and a record that is not an object is parked. A "
+         "column of the type `delivery_id` gets the row's id, by which repeats are discarded.",
      .example = ":postgres(\"bi\", { table = \"log\", columns = \"customer text, amount real\" })"},
     {SETTING("key", TEXT, struct postgres_target, key),
-     .about = "For a view: the columns that identify a row, separated by commas.",
+     .about = "For a view: the columns that identify a row, separated by commas. The sink waits "
+              "if two rows have the same key.",
      .example = EXAMPLE_VIEW "  :postgres(\"bi\", { key = \"customer\" })"},
     {SETTING("every", DURATION, struct postgres_target, every_ms), .flags = SETTING_POSITIVE,
-     .about = "For a view: the least time between two copies; without it, 10 seconds.",
+     .about = "For a view: the least time between two copies; without it, 10 seconds. The view "
+              "is copied only after a table that it reads has changed, not because time has "
+              "passed. `leat run --until end` copies it without waiting.",
      .example = EXAMPLE_VIEW "  :postgres(\"bi\", { key = \"customer\", every = \"1m\" })"},
     {SETTING("create", FLAG, struct postgres_target, create), .flags = SETTING_WHEN, .fallback = 1,
      .about = "With `false`, leat neither creates the table nor adds columns, but waits for them.",
      .example = "orders:into(totals)\ntotals:postgres(\"bi\", { create = false })"},
     {SETTING("operation_column", TEXT, struct postgres_target, operation_column),
-     .about = "For a stream: the text column that gets `upsert` or `delete`. Without it, deletions "
-              "are not appended.",
+     .about = "For a stream: the text column that gets `upsert` or `delete`. Without it, "
+              "deletions are left out with a warning. With it, a job that appends a changelog "
+              "stores each row that it has sent.",
      .example = ":postgres(\"bi\", { table = \"log\", columns = \"op text, amount real\", "
                 "operation_column = \"op\" })"},
     {SETTING("key_column", TEXT, struct postgres_target, key_column),

@@ -121,9 +121,11 @@ const struct http_route route_outbox = {
     .name = "get_outbox",
     .scope = SCOPE_READ,
     .permission = PERMIT_FILTERED,
-    .summary = "Lists unpublished records (`out`), the outboxes of applications (`in`), the "
-               "jobs that cannot determine what an external cluster has received (`unsure`), and "
-               "the queues of sinks (`sinks`).",
+    .summary = "Lists unpublished records (`out`), the outboxes of applications (`in`), the jobs "
+               "that cannot determine what an external cluster has received (`unsure`), and the "
+               "queues of sinks (`sinks`). A sink's `backfill` has the `state` running, done, "
+               "canceled or failed. Its `mirrors` have the rows that differ, `compared_at`, "
+               "`not_compared` and `why_not_compared`.",
     .shards = HTTP_SHARDS_EACH,
     .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL},
                {"stored", HTTP_BOOL,

@@ -3,6 +3,9 @@
 // /v1/schemas: a read-only view of the schema registry for the web console, which cannot call the
 // registry's own port. It adds what only the server knows: the topics, jobs and groups of a
 // subject. A subject may contain slashes, so its path parameter accepts them too.
+//
+// A consumer group counts as affected if it has offsets in a topic for which a job uses the
+// subject, or in the topic after which the subject is named.
 #include "runtime/api/route_helpers.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/server/registry/schema_change_job_impact.h"

@@ -20,8 +20,11 @@ struct value;
 #define CORRECTIONS "corrections"
 
 enum {
-    DELIVERY_ID_SIZE = 33,                // 128 bits in hexadecimal digits, and a NUL
-    DELIVERY_BYTES_MAX = 4 * 1024 * 1024, // the limit of one delivery, and of one batch
+    DELIVERY_ID_SIZE = 33, // 128 bits in hexadecimal digits, and a NUL
+    // Limit DELIVERY_BYTES_MAX (Connectors, bytes): One delivery to a sink, and one batch of
+    // `:http`. If a request and its record together are larger, the record is not stored with it,
+    // so an edit of that delivery replaces only the body.
+    DELIVERY_BYTES_MAX = 4 * 1024 * 1024,
 };
 
 struct delivery {

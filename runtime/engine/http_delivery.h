@@ -17,8 +17,10 @@
 #include "runtime/engine/sink.h"
 
 enum {
-    HTTP_RESPONSE_BYTES_MAX = 256 * 1024, // how much of a response's body a reply has
-    HTTP_EXCERPT_BYTES_MAX = 1024,        // how much of it a dead letter has
+    // Limit HTTP_RESPONSE_BYTES_MAX (Connectors, bytes): The body of a response in the `reply`
+    // topic of `:http`. A longer body is cut.
+    HTTP_RESPONSE_BYTES_MAX = 256 * 1024,
+    HTTP_EXCERPT_BYTES_MAX = 1024, // how much of it a dead letter has
 };
 
 // The parts of a delivery's `options`, which they point into.

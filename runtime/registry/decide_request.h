@@ -13,7 +13,8 @@
 #include "runtime/registry/id_gap.h"
 #include "runtime/registry/schemas_topic_records.h"
 
-// The registry accepts no new subject or schema once its in-memory state is this large.
+// Limit REGISTRY_BYTES_MAX (Schemas, bytes): The memory of the built-in registry. At this size it
+// accepts no new subject or schema, with error 42205.
 #define REGISTRY_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 struct registry_context {

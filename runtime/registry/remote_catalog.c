@@ -23,7 +23,9 @@
 #include "runtime/registry/remote_fetch.h"
 
 enum {
-    SLOTS_MAX = 4096,             // maximum number of cached results
+    // Limit SLOTS_MAX (Schemas, count): Responses of an external registry that a server caches, in
+    // at most 32 MiB.
+    SLOTS_MAX = 4096,
     BYTES_MAX = 32 * 1024 * 1024, // maximum size of the cache
     FETCHING_MAX = 256,           // limit on pending fetches; further calls get LEAT_EAGAIN
     CHANGING_MS = 250,

@@ -2,6 +2,10 @@
 //
 // A caching catalog over a remote registry. The cache is bounded: a schema looked up by id stays
 // until it is evicted, and results that can change expire quickly.
+//
+// Only a 404 with a registry's error code means that a schema does not exist. A refused login, a
+// 403, a 5xx or a proxy's error page means that the registry is unavailable. The nodes of a
+// registry can lag, so an id counts as unknown only after a second lookup, one second later.
 #ifndef LEAT_REGISTRY_REMOTE_CATALOG_H
 #define LEAT_REGISTRY_REMOTE_CATALOG_H
 

@@ -10,7 +10,9 @@
 #include "runtime/schema/protobuf/protobuf.h"
 
 enum {
-    SCHEMAS_LISTED = 1000,               // default limit of GET /schemas
+    // Limit SCHEMAS_LISTED (Schemas, count): Versions that the registry's `GET /schemas` lists,
+    // unless the request has a `limit`.
+    SCHEMAS_LISTED = 1000,
     LISTED_BYTES_MAX = 64 * 1024 * 1024, // limit for GET /schemas, which may repeat a large schema
 };
 

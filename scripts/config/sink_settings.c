@@ -209,31 +209,44 @@ static const struct server_setting rows[] = {
     {read_sinks, offsetof(struct settings, sinks),
      .term = {"sinks", "table",
               .about = "The destinations that jobs name in `:http` and `:postgres`. A job that "
-                       "names an undefined sink does not load.",
+                       "names an undefined sink does not load. A change needs a restart, and "
+                       "then also applies to queued deliveries. The files that a sink names are "
+                       "read again when they change. While one is missing or invalid, the sink "
+                       "sends nothing and parks nothing.",
               .example = EXAMPLE("")}},
     {read_text_or_file, IN_SINK(url),
      .term = {"sinks.NAME.http", "string|table",
               .about = "The URL of an HTTP sink, or `{ file = PATH }` if the URL is a secret. A "
-                       "job's `path` is appended to its path.",
+                       "job's `path` is appended to its path. A sink has one URL, so each "
+                       "customer's endpoint needs its own sink. leat sends the requests with "
+                       "libcurl (`libcurl4`, or the file that `LEAT_LIBCURL` names).",
               .example = "sinks = { chat = { http = { file = \"chat.url\" } } }"}},
     {settings_read_path, IN_SINK(secret_file),
      .term = {"sinks.NAME.secret_file", "string",
               .about = "The file of Standard Webhooks secrets (`whsec_...`), one on each line. "
-                       "Every request is signed with each of them.",
+                       "Every request is signed with each of them. Replace the file by a rename, "
+                       "so that it is never read half-written.",
               .example = EXAMPLE(", secret_file = \"crm.whsec\"")}},
     {read_headers,
      .term = {"sinks.NAME.headers", "table",
-              .about = "Headers for every request. Each value is a string or `{ file = PATH }`.",
+              .about = "Headers for every request. Each value is a string or `{ file = PATH }`. "
+                       "A file has the whole value, such as `Bearer TOKEN`. leat does not "
+                       "refresh OAuth tokens, but another program can rewrite that file.",
               .example = EXAMPLE(", headers = { Authorization = { file = \"crm.token\" } }")}},
     {settings_read_path, IN_SINK(ca),
      .term = {"sinks.NAME.ca", "string",
               .about = "A file of certificates to trust for this sink, instead of the system's.",
               .example = EXAMPLE(", ca = \"ca.pem\"")}},
     {settings_read_path, IN_SINK(cert),
-     .term = {"sinks.NAME.cert", "string", .about = "The client certificate, for mutual TLS.",
+     .term = {"sinks.NAME.cert", "string",
+              .about = "The client certificate, for mutual TLS. A "
+                       "changed certificate applies only to new "
+                       "connections.",
               .example = EXAMPLE(", cert = \"leat.pem\", key = \"leat.key\"")}},
     {settings_read_path, IN_SINK(key),
-     .term = {"sinks.NAME.key", "string", .about = "The private key of the client certificate.",
+     .term = {"sinks.NAME.key", "string",
+              .about = "The private key of the client certificate. "
+                       "It must be unencrypted.",
               .example = EXAMPLE(", cert = \"leat.pem\", key = \"leat.key\"")}},
     {read_text_or_file, IN_SINK(proxy),
      .term = {"sinks.NAME.proxy", "string|table",
@@ -247,15 +260,19 @@ static const struct server_setting rows[] = {
               .example = "sinks = { crm = { http = \"http://crm.internal\", insecure = true } }"}},
     {read_timeout, IN_SINK(timeout_ms),
      .term = {"sinks.NAME.timeout", "string",
-              .about = "The time limit of one request, including connecting. The default is 15 s.",
+              .about = "The time limit of one request, including connecting. The default is 15 "
+                       "s. A request that hangs occupies one of the `concurrency` slots for this "
+                       "long.",
               .example = EXAMPLE(", timeout = \"5s\"")}},
     {read_concurrency, IN_SINK(concurrency),
      .term = {"sinks.NAME.concurrency", "integer",
-              .about = "The most requests that a job has in flight, up to 256. The default is 16.",
+              .about = "The most requests that a job has in flight, up to 256. The default is "
+                       "16. Each job and each shard counts separately.",
               .example = EXAMPLE(", concurrency = 4")}},
     {read_rate, IN_SINK(rate),
      .term = {"sinks.NAME.rate", "number",
-              .about = "The most requests that a job sends per second. The default is no limit.",
+              .about = "The most requests that a job sends per second. The default is no limit. "
+                       "Each job and each shard counts separately.",
               .example = EXAMPLE(", rate = 50")}},
     {read_retry,
      .term = {"sinks.NAME.retry", "string[]",
@@ -270,7 +287,9 @@ static const struct server_setting rows[] = {
     {read_verify, IN_SINK(verify_ms),
      .term = {"sinks.NAME.verify", "string|boolean",
               .about = "The time between two comparisons of a mirror with its table, or `false` "
-                       "for none in the background. The default is 1 h.",
+                       "for none in the background. The default is 1 h. It is counted from the "
+                       "end of one to the start of the next. After a restart, an unfinished or "
+                       "overdue comparison begins again in a minute.",
               .example = "sinks = { bi = { postgres = \"file:bi.url\", verify = \"1d\" } }"}},
 };
 

@@ -163,8 +163,9 @@ const struct http_route route_job_action = {
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
     .summary = "Stores an action of `leat inputs resume` or `leat outbox`, by the rules of those "
-               "commands. An `outcome` is null until the job has carried the action out. "
-               "The mirrors of one sink can `compare` or `repair`; then `poll` until `done`.",
+               "commands. An `outcome` is null until the job has carried the action out. The "
+               "mirrors of one sink can `compare` or `repair`; then `poll` until `done`. A "
+               "backfill needs `on` set to sinks, and one request for each shard.",
     .members = {{"do", HTTP_TEXT,
                  "resume, send, drop, match, accept, pause, backfill or cancel-backfill",
                  HTTP_REQUIRED},

@@ -352,7 +352,12 @@ const struct command command_schema = {
         "without one those of the registry\n"
         "  delete    deletes a version, or a subject with all of its versions\n"
         "  import    copies all schemas from the registry at URL, or from a cluster's topic "
-        "_schemas, keeping their ids",
+        "_schemas, keeping their ids\n"
+        "pull writes SUBJECT.avsc, .json or .proto, with referenced Avro types inlined, and other "
+        "references into SUBJECT.refs/. SUBJECT@5 is written to SUBJECT@5.avsc. In file names, % "
+        "and / become %25 and %2F. A file must be UTF-8, and JSON may have no comments or trailing "
+        "commas. With --registry, check finds the affected jobs only if that is leat's own "
+        "registry. import retries temporary errors for about a minute.",
     .examples = "  leat schema list\n"
                 "  leat schema show orders-value@2\n"
                 "  leat schema check order.avsc --subject orders-value\n"

@@ -10,6 +10,8 @@
 #include "runtime/base/buf.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 
+// Limit WEBHOOK_SECRETS_MAX (Connectors, count): Signing secrets in the `secret_file` of an HTTP
+// sink.
 enum { WEBHOOK_SECRETS_MAX = 8, WEBHOOK_SECRET_BYTES_MIN = 16 };
 
 struct watched_file;

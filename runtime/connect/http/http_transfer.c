@@ -10,6 +10,7 @@
 #include "runtime/base/minmax.h"
 
 enum {
+    // Limit HEAD_BYTES_MAX (Connectors, bytes): The headers of a response to a request of `:http`.
     HEAD_BYTES_MAX = 64 * 1024,
     RETRY_AFTER_SECONDS_MAX = 365 * 86400, // this only prevents an overflow
 };

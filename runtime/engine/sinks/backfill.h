@@ -28,13 +28,21 @@
 //   running  a change removes the sink           refuse the change                     running
 //   running  cancel, or `leat outbox drop`       store the action                      canceled
 //   failed   cancel                              the same, which ends the report       canceled
+//
+// A switch counts as a change of the rows if a view is among the sources. With changelog(), a
+// backfilled row is tracked, so the sink gets a deletion when it later leaves a filter. If :by
+// gives several rows one key, the latest is queued last; changes() knows no such order, and warns.
 #ifndef LEAT_ENGINE_SINKS_BACKFILL_H
 #define LEAT_ENGINE_SINKS_BACKFILL_H
 
 #include "runtime/base/buf.h"
 #include "runtime/engine/sink_status.h"
 
-// A backfill adds nothing to a queue of this size, so that the job's own changes have room.
+// Limit BACKFILL_QUEUE_ROWS_MAX (Connectors, count): Deliveries up to which a backfill fills a
+// sink's queue whose deliveries are failing or parked. Otherwise it waits at 4,000 deliveries or 16
+// MiB, so that the job's own changes have room.
+// Limit BACKFILL_QUEUE_BYTES_MAX (Connectors, bytes): The size up to which a backfill fills a
+// sink's queue whose deliveries are failing or parked.
 enum { BACKFILL_QUEUE_ROWS_MAX = 250000, BACKFILL_QUEUE_BYTES_MAX = 256 << 20 };
 
 struct backfill;

@@ -8,6 +8,9 @@
 // a window, timer or tick, with its occurrence. Where a source supplies an identity, that replaces
 // the position. Deliveries of one step and one position that agree in all of that are told apart by
 // their ordinal. A position that a restored topic has assigned again includes that restore's nonce.
+//
+// Occurrences number the equal unmatched records of a join, and a change of a materialized view
+// whose event time is not later than that of every change in an earlier commit.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 

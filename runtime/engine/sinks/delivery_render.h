@@ -13,6 +13,10 @@
 //
 // A marked delivery keeps its flag `parked`, so neither the window nor leat 0.2.0 sends it.
 // The deliveries behind a parked one have not been sent, so their new ids cause no duplicates.
+//
+// A request cannot be rendered if the new code reads $old and the delivery lacks it: $old is stored
+// only for deletions and for code that reads it. A delivery that gets another key keeps its place
+// in the order of the old one, under which its reply is published too.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
 

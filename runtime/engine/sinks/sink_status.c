@@ -12,6 +12,10 @@
 #include "runtime/engine/sinks/sink_queue.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
+// Limit QUEUE_ROWS_MAX (Connectors, count): Deliveries in the queue of one sink, parked ones
+// included. At this limit, the job stops reading until the sink has caught up.
+// Limit QUEUE_BYTES_MAX (Connectors, bytes): The size of one sink's queue. At this limit, the job
+// stops reading until the sink has caught up.
 enum { QUEUE_ROWS_MAX = 1000000, QUEUE_BYTES_MAX = 1 << 30, SMALL_QUEUE_ROWS = 8 };
 enum { FAILING_KEYS_MIN = 100 }; // from this number on, a sink that runs reports them
 

@@ -18,6 +18,10 @@
 #define HTTP_KEY "Leat-Key"
 #define HTTP_RECORD_KEY "Leat-Record-Key"
 
+// Limit HTTP_PATH_BYTES_MAX (Connectors, bytes): The path of a request of `:http`.
+// Limit HTTP_HEADER_BYTES_MAX (Connectors, bytes): The value of one header in a request of `:http`.
+// Limit HTTP_HEADERS_MAX (Connectors, count): Headers that a job sets in `:http`. The sink's entry
+// in `leat.lua` may set as many again.
 enum { HTTP_PATH_BYTES_MAX = 8192, HTTP_HEADER_BYTES_MAX = 8192, HTTP_HEADERS_MAX = 32 };
 
 // A sink's URL, split into consecutive parts. Only `origin` may appear in a message, because many

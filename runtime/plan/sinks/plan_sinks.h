@@ -7,7 +7,8 @@
 #include "runtime/plan/plan.h"
 #include "runtime/plan/sinks/sink_settings.h"
 
-enum { SINK_BATCH_MAX = 1000 }; // the most records in one request
+// Limit SINK_BATCH_MAX (Connectors, count): Records in one request of `:http` with `batch`.
+enum { SINK_BATCH_MAX = 1000 };
 
 // The first member of the settings of an operator whose definition has `sink` set.
 struct plan_sink {

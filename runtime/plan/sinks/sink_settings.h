@@ -18,6 +18,8 @@ enum sink_kind { SINK_HTTP, SINK_POSTGRES };
 enum {
     SINK_NAME_BYTES_MAX = 64,
     SINK_CONCURRENCY_DEFAULT = 16,
+    // Limit SINK_CONCURRENCY_MAX (Connectors, count): Requests that a job has in flight to one HTTP
+    // sink.
     SINK_CONCURRENCY_MAX = 256,
     SINK_TIMEOUT_MS_DEFAULT = 15000,
     SINK_RETRIES_MAX = 32,

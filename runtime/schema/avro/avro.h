@@ -17,7 +17,8 @@
 #include "runtime/record/field_name_index.h"
 #include "runtime/schema/schema_ops.h"
 
-// The limit on a name's length. It bounds memory, as every type in a namespace copies that name.
+// Every type in a namespace copies that name, so its length bounds memory.
+// Limit AVRO_NAME_BYTES_MAX (Schemas, bytes): A name in an Avro schema, including its namespace.
 enum { AVRO_NAME_BYTES_MAX = 512 };
 
 // Do not renumber: tokens in job databases store these values.

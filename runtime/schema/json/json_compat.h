@@ -3,7 +3,7 @@
 // JSON Schema compatibility check. Deciding it exactly is too costly, so this follows the rules of
 // Confluent's registry, which compare like with like. Each schema is split into parts of one kind
 // each (json_compat_subschemas.c), the parts are paired (json_compat.c), and the keywords of each
-// pair are compared (json_compat_keywords.c). The rules are in docs/schemas/evolution.md.
+// pair are compared (json_compat_keywords.c). The rules are in docs/rules/json-schema.md.
 //
 // In the three json_compat files, `r` comes from the reader's schema and `w` from the writer's.
 #ifndef LEAT_SCHEMA_JSON_JSON_COMPAT_H

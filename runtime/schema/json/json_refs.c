@@ -11,6 +11,7 @@
 #include "runtime/base/random.h"
 #include "runtime/schema/json_object.h"
 
+// Limit ADDRESS_BYTES_MAX (Schemas, bytes): An `$id` or an anchor in a JSON Schema.
 enum { ADDRESS_BYTES_MAX = 1000, SHOWN_BYTES_MAX = 100 };
 
 // Keywords whose value is a schema or a list of schemas. naming_keywords map names to schemas.

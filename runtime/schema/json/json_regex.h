@@ -8,7 +8,7 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 
-// The memory limit for all patterns of one schema.
+// Limit JSON_PATTERNS_BYTES_MAX (Schemas, bytes): All compiled patterns of one JSON Schema.
 enum { JSON_PATTERNS_BYTES_MAX = 8 * 1024 * 1024 };
 
 struct json_pattern {

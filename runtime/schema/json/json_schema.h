@@ -14,7 +14,8 @@
 
 enum json_draft { JSON_DRAFT_4, JSON_DRAFT_6, JSON_DRAFT_7, JSON_DRAFT_2019, JSON_DRAFT_2020 };
 
-// The limit on subschemas per schema, including referenced schemas, and also on required names.
+// Limit JSON_NODES_MAX (Schemas, count): Subschemas of a JSON Schema, including those of its
+// references. The names in all its `required` lists have the same limit.
 enum { JSON_NODES_MAX = 30000 };
 
 // The values of `type`, as bits. JSON_NUMBER is never set without JSON_INTEGER.

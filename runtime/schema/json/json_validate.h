@@ -7,7 +7,8 @@
 
 #include "runtime/schema/json/json_schema.h"
 
-// The maximum nesting of subschemas during validation; exceeding it is a budget error.
+// Limit JSON_CHECK_DEPTH_MAX (Schemas, count): Nested subschemas while one value is validated
+// against a JSON Schema. More park the record with the class `budget`.
 enum { JSON_CHECK_DEPTH_MAX = 400 };
 
 // Validates `v`: well-formed JSON, or an object of such values without duplicate names. Parses `v`

@@ -13,6 +13,8 @@
 
 // A decoded message has a slot for each declared field, whether it is set or not. This limit on the
 // slots of one record bounds memory and time. Messages and elements count towards AVRO_VALUES_MAX.
+// Limit PB_SLOTS_MAX (Schemas, count): Declared fields, set or not, of all messages in one Protobuf
+// record. Each takes 24 bytes of memory. A record with more is parked.
 enum { PB_SLOTS_MAX = 8000000 };
 
 // Returns the type that a job's expressions see for a record that is the message `m`.

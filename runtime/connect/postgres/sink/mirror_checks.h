@@ -16,6 +16,10 @@
 // Storing the result is a part of the last slice, so it fails in the same way.
 //
 // Unless a command waits, a plain view with pending changes is compared along with its next copy.
+//
+// After a restart, mirrors count as not compared until the sink has connected and read the row. A
+// repair is dropped if the drift has changed since the user saw it. It needs a running sink, and
+// overrides no conflict that waits for `leat outbox accept`.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 #define LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 

@@ -13,6 +13,10 @@
 // so each reads a row once.
 //
 // A slice only reads, and leaves nothing in the session, so a comparison outlasts its connection.
+//
+// These are not sliced: the rows of a plain view, which are spooled as for its copy, the keys of
+// new dead letters, the search for NULL in a nullable key, and the lookups of keys written
+// meanwhile.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_COMPARISON_H
 #define LEAT_CONNECT_POSTGRES_SINK_MIRROR_COMPARISON_H
 

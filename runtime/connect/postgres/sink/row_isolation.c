@@ -6,6 +6,8 @@
 // that conflicts with other rows is postponed. Rows that still collide at the end may be waiting
 // for each other, so they give up their unique values together, and are tried once more.
 // The deletion of a resync is one statement, and is split into rows once postponing has not helped.
+//
+// If a deferred constraint fails, the rows are checked one by one, as if none were deferred.
 #include "runtime/connect/postgres/sink/batch_writer.h"
 
 #include "runtime/base/array.h"
@@ -20,6 +22,9 @@ enum {
     WINDOW_ROWS_MAX = 8192,
     SAMPLE_ROWS = 100,
     REJECTION_BYTES_MAX = 1 << 20, // the memory of rejected rows, at which they are parked
+    // Limit POSTPONED_ROWS_MAX (Connectors, count): Rows of PostgreSQL mirrors that one transaction
+    // tries again, for up to 8 rounds, after they have violated a foreign key, unique or exclusion
+    // constraint.
     POSTPONED_ROWS_MAX = 100000,
     POSTPONED_ROUNDS_MAX = 8,
 };

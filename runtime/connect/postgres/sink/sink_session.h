@@ -6,6 +6,9 @@
 // The table leat_progress has a row for each job and sink. A connection begins by incrementing the
 // row's epoch. That waits for the row lock of a commit in doubt, and fences the previous writer.
 // Each transaction then first advances the row, if its epoch and position are still as expected.
+//
+// PostgreSQL ends the session of a frozen writer after 30 s between statements. If that writer is
+// inside a statement, the next one reports a lock timeout until the session is ended.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_SINK_SESSION_H
 #define LEAT_CONNECT_POSTGRES_SINK_SINK_SESSION_H
 

@@ -4,6 +4,11 @@
 //
 // The source has its own address, role and search path, so its table is resolved on a short
 // connection to that address. That is needed only if a related table has a name like the source's.
+//
+// While that connection fails, the sink waits if the source polls, or if the sink's database has
+// the source's publication. An append is refused if every record would come back, which is when
+// only :set, :select, :by and :merge are in between. Queued rows keep their table when the job
+// names another, and are parked if the job reads that table and no longer appends to it.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_SOURCE_OVERLAP_H
 #define LEAT_CONNECT_POSTGRES_SINK_SOURCE_OVERLAP_H
 
