@@ -157,7 +157,11 @@ const struct http_route route_history = {
     .scope = SCOPE_READ,
     .permission = PERMIT_FILTERED,
     .summary = "Samples for charts, oldest first. Rates are in records per second, and step "
-               "durations in milliseconds.",
+               "durations in milliseconds. "
+               "There is a sample every 5 s for 15 minutes, and every minute for 24 "
+               "hours. The shards that this process runs are summed. Samples are kept in "
+               "memory; after a restart, a job's input rate and step duration, without "
+               "the commit itself, are reconstructed from `_leat_commits`.",
     .shards = HTTP_SHARDS_JOB,
     .params = {{"of", HTTP_TEXT, "some of " KINDS ", joined by commas; by default the first four",
                 HTTP_OPTIONAL},

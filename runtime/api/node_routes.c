@@ -140,7 +140,9 @@ const struct http_route route_nodes = {
     .scope = SCOPE_READ,
     .permission = PERMIT_DESCRIBE_SERVER,
     .summary = "The nodes of the cluster as the leader sees them, or this node if no leader "
-               "responds, and how many of them may still fail.",
+               "responds, and how many of them may still fail. "
+               "`job_at_risk` says that only one node has a job's state. Only the leader "
+               "knows how far each follower is behind.",
     .params = {{"local", HTTP_BOOL, "this node's own view, without asking the leader",
                 HTTP_OPTIONAL}},
     .handle = list_nodes,

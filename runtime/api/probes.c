@@ -115,7 +115,8 @@ const struct http_route route_health = {
     PROBE,
     .path = "/healthz",
     .name = "get_health",
-    .summary = "Returns 200 while the server is alive, and names the jobs that have stopped.",
+    .summary = "Returns 200 while the server is alive, and names the jobs that have stopped. "
+               "The response may be a second old.",
     .unversioned = true,
     .handle = show_liveness,
 };
@@ -125,7 +126,9 @@ const struct http_route route_health_jobs = {
     .path = "/healthz/jobs",
     .name = "get_health_of_jobs",
     .summary = "Returns 503 when a job has stopped, cannot publish, has lost its owner or cannot "
-               "continue, on whichever node or process it runs.",
+               "continue, on whichever node or process it runs. "
+               "For a caller without credentials on a server that requires them, the "
+               "response may be a second old.",
     .unversioned = true,
     .handle = show_outages,
 };
@@ -135,7 +138,8 @@ const struct http_route route_health_serving = {
     .path = "/healthz/serving",
     .name = "get_serving",
     .summary = "Returns 200 only while this node or process can serve requests. It is the check "
-               "for load balancers.",
+               "for load balancers. "
+               "Like /readyz, it needs no worker thread.",
     .handle = show_state,
     .try_async = show_state_at_once,
     .arg = (const bool[NODE_STATES]){[NODE_SERVING] = true},
@@ -145,7 +149,9 @@ const struct http_route route_health_stoppable = {
     PROBE,
     .path = "/healthz/stoppable",
     .name = "get_stoppable",
-    .summary = "Returns 200 if writes and jobs would continue without this node or process.",
+    .summary = "Returns 200 if writes and jobs would continue without this node or process. "
+               "For a caller without credentials on a server that requires them, the "
+               "response may be a second old.",
     .handle = show_stoppable,
 };
 
@@ -153,7 +159,8 @@ const struct http_route route_readiness = {
     PROBE,
     .path = "/readyz",
     .name = "get_readiness",
-    .summary = "Returns 200 from the time that all ports listen until the server begins to stop.",
+    .summary = "Returns 200 from the time that all ports listen until the server begins to stop. "
+               "It does so also without a leader.",
     .handle = show_state,
     .try_async = show_state_at_once,
     .arg = (const bool[NODE_STATES]){[NODE_CATCHING_UP] = true,

@@ -31,7 +31,16 @@ const struct http_route route_status = {
     .local = true,
     .scope = SCOPE_READ,
     .permission = PERMIT_FILTERED,
-    .summary = "The server, its jobs, and the problems that require intervention, worst first.",
+    .summary = "The server, its jobs, and the problems that require intervention, worst first. "
+               "A problem has `code`, `severity`, `sentence` (the message), `next` (a "
+               "command to run in the server's directory), `page` and `place` (in the "
+               "console), `job` or `group`, `outage` (whether it fails /healthz/jobs) "
+               "and `since`. That is when this process first detected it, unless the "
+               "record or transaction concerned has an age of its own. A node of a "
+               "cluster adds `nodes`, with its `node` number and `role`, the `leader`, "
+               "its `epoch`, the `count` of nodes, how many are `in_sync`, "
+               "`tolerated_failures`, and the time of the last forced recovery "
+               "(`recovered`); each is null if unknown.",
     .quick = true,
     .handle = status_show,
 };
@@ -56,8 +65,14 @@ const struct http_route route_metrics = {
     .local = true,
     .scope = SCOPE_METRICS,
     .permission = PERMIT_FILTERED,
-    .summary = "Metrics for Prometheus.",
-    .params = {{"names", HTTP_TEXT, "`new` leaves out the older names", HTTP_OPTIONAL}},
+    .summary = "Metrics for Prometheus. "
+               "They describe only this process. Those of a job with shards have the "
+               "label `shard`. For a job or shard that runs elsewhere, there are only "
+               "`leat_job_info`, `leat_job_state` and the metrics of replication. A "
+               "group whose name is not UTF-8 has no series. With --kafka, the "
+               "metrics and status fields of leat's own broker are absent.",
+    .params = {{"names", HTTP_TEXT,
+                "`new` leaves out the older names, four of which promtool rejects", HTTP_OPTIONAL}},
     .type = "text/plain; version=0.0.4",
     .quick = true,
     .unversioned = true,

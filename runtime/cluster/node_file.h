@@ -2,6 +2,8 @@
 //
 // The identity of a data directory in a cluster, which is stored in the file `node`. Its
 // incarnation number, like Kafka's broker epoch, exposes a directory that was restored or cloned.
+// The number rises at each start and every ten minutes, and the cluster records it. A more recent
+// copy is recognized only if it lacks metadata that the node had confirmed to the present leader.
 #ifndef LEAT_CLUSTER_NODE_FILE_H
 #define LEAT_CLUSTER_NODE_FILE_H
 

@@ -14,6 +14,7 @@
 //
 // Instead of WAITING, the response is 503 "no-owner" once the request has been without an owner for
 // HTTP_OWNER_WAIT_MS. That time includes the silence by which a hung owner is detected.
+// A slow client of a relayed stream slows the owner down, instead of filling this process's memory.
 #include "runtime/http/forwarding.h"
 
 #include <stdio.h>
@@ -31,6 +32,8 @@ enum {
     RETRY_MS = 50,
     ACCEPT_MS_MIN = 600, // two heartbeats, the least that an owner gets for its first sign of life
     PROBE_MS = 1000,     // how often a request that is with an owner checks for a lost client
+    // Limit FORWARDS_MAX (HTTP, count): Requests that one process forwards to the owners of
+    // replicated jobs at a time. A low limit of open files lowers it.
     FORWARDS_MAX = 1024,
     TYPE_SIZE = 128,
 };

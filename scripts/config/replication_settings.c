@@ -179,7 +179,8 @@ static const struct server_setting rows[] = {
     {read_node_timeout, IN(nodes.timeout_ms),
      .term = {"nodes.timeout", "string",
               .about = "The election timeout: how long the leader may be silent before another "
-                       "node takes over. The default is 500 ms. `--node-timeout` overrides it.",
+                       "node takes over. Use the same on all nodes. The default is 500 ms. "
+                       "`--node-timeout` overrides it.",
               .example = "nodes = { timeout = \"2s\" }"}},
     {read_node_timeout, IN(nodes.lag_timeout_ms),
      .term = {"nodes.lag_timeout", "string",

@@ -12,6 +12,12 @@
 //   lists coordinators'     held, then error 14           an empty list       held, then error 15
 //   needs a coordinator     held, then error 14           error 16            error 16
 //
+// A leader is taking over until its log is replicated and it has loaded groups and transactions.
+// Meanwhile Produce gets error 19, ListOffsets gets 78 except for the earliest offset, and Fetch is
+// served up to the known high watermark. On other nodes all three get 6. While nobody leads,
+// Metadata names leader -1 with error 5, FindCoordinator gets 15, and InitProducerId without a
+// transactional id is served from the node's reserved ids.
+//
 // A follower relays a local command's requests for partitions and coordinators to the leader.
 //
 // A request is held only shortly after a change of the role, and is dispatched again when the role

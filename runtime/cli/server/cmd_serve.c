@@ -406,7 +406,13 @@ const struct command command_serve = {
                "    [\"shop.orders\"] = { partitions = 6, retention = \"forever\" } } }\n"
                "With --json each line of output is a JSON object, for a log collector. SIGHUP "
                "reloads the jobs that have changed, and starts new job files that match the "
-               "patterns in `jobs`. The server notifies systemd when it is ready (Type=notify).",
+               "patterns in `jobs`. The server notifies systemd when it is ready (Type=notify). "
+               "Type=notify-reload works too. A pattern's directory may be empty at first.\n\n"
+               "On a terminal the server shows a live view, and otherwise a line for each "
+               "event. With --json, stdout has each job as in /status, and "
+               "stderr has events with the fields time, level, where and text. With "
+               "--log json, the level is error, warn, info or, with --verbose, debug, "
+               "and the area is job or a component such as broker.",
     .examples = "  leat serve\n"
                 "  leat serve leat.lua\n"
                 "  leat serve jobs/shop.lua --data /var/lib/leat --topic shop.events=6",
@@ -428,6 +434,8 @@ const struct command command_run = {
         "the change can be applied in place (see `leat plan`). Otherwise the old version "
         "continues, and the reason is shown. With --json each line of output is a JSON object, and "
         "there is no live view.\n\n"
+        "Unlike `leat serve`, it creates topics on first use, stops on SIGHUP, and starts a "
+        "consumer group at once instead of waiting 3 s for more members.\n\n"
         "With --exec the server uses free ports and a temporary directory, which are passed to the "
         "command in LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. The exit code is the command's.",
     .examples = "  leat run job.lua\n"

@@ -17,6 +17,9 @@
 //                   one is unable and assigned, and there are other members leaves after a delay
 //                   another member has far less to do                       leaves after a delay
 //
+// "Far less" is at least two shards fewer. Without that rule, jobs with fewer shards than there are
+// processes would all stay on the process that started first.
+//
 // Leaving interrupts the job's other shards in this process, so each delay doubles with every use.
 // A shard that retries, as after a full disk, is unable only in spells. Those add up to the delay.
 // Members that each hold the shard that only the other can run must not leave together, or they

@@ -2,7 +2,16 @@
 //
 // A progress record is a Kafka record that names the process running a job and counts the rows
 // published to each output partition. Every transaction writes a progress record, so the rows and
-// their counts become visible together. docs/connect/external-kafka-reference.md has the format.
+// their counts become visible together. Its key is `progress`, and its value is
+//
+//   {"incarnation":"6f1c...","owner":"a31b...","since":"2026-12-25T06:00:00.000Z","host":"alpha",
+//    "published":{"0d5e...":{"topic":"hot_days","rows":[1830,992],"checks":[2290411873,77120934]}}}
+//
+// `incarnation` identifies the job database, and `owner`, `since` and `host` the process. For each
+// output topic, under its id in the job database, `published` has each partition's number of
+// records and the checksum of its last batch. A replicated shard adds `log`, the id of its state
+// log, and `term`, the offset at which the writer took over.
+//
 // There is no I/O here. The newest record is compared with the job database ("db"):
 //
 //   the newest progress record             the job                   after `leat outbox accept`

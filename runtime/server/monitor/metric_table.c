@@ -28,7 +28,7 @@ static const struct metric problems[] = {
     {"leat_problems",
      "gauge",
      {"code"},
-     .help = "Problems of this kind that require intervention."},
+     .help = "This process's problems of this kind that require intervention."},
     {"leat_problem_start_timestamp_seconds",
      "gauge",
      {"code", "subject"},

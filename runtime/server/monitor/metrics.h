@@ -8,7 +8,8 @@
 #include "runtime/server/monitor/prometheus.h"
 #include "runtime/server/server.h"
 
-// With more topics (or groups) than this, their metrics are omitted unless all_metrics is set.
+// Limit METRICS_NAMES_MAX (Operation, count): Topics, or consumer groups, with series of their own
+// in `/metrics`. With more, all their series are omitted unless `metrics.topics` is `"all"`.
 enum { METRICS_NAMES_MAX = 1000 };
 
 // Appends the body of /metrics. With `older`, it includes the metrics that have been superseded.

@@ -56,7 +56,8 @@ enum problem_kind {
     PROBLEM_KINDS
 };
 
-// The most consumer groups reported for each kind of problem, since there can be thousands.
+// Limit PROBLEMS_OF_GROUPS_MAX (Operation, count): Consumer groups that the status lists for each
+// code of a problem.
 enum { PROBLEMS_OF_GROUPS_MAX = 20 };
 
 // Each code needs a row in diagnostics.def, and a rule in examples/monitoring/alerts.yml.

@@ -15,6 +15,8 @@
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
 
+// Limit PAST_COMMITS_MAX (Operation, count): Commits of a job from which `/v1/history` is
+// reconstructed after a restart.
 enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000, TRACKED_WRITES_MIN = 20000 };
 
 static struct db *open_file(const char *path)

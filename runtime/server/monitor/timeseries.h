@@ -15,7 +15,9 @@ enum {
     TIMESERIES_COARSE = 1440,
     // The number of the server's first 5 s interval. Lower numbers cover the day before startup.
     TIMESERIES_FIRST_SLOT = TIMESERIES_COARSE * TIMESERIES_PER_MINUTE,
-    TIMESERIES_SERIES_MAX = 1000, // the most jobs, groups or topics charted per kind
+    // Limit TIMESERIES_SERIES_MAX (Operation, count): Jobs, groups or topics of each kind in
+    // `/v1/history`. A job takes 26 KB of memory there, and a group or topic 6.5 KB.
+    TIMESERIES_SERIES_MAX = 1000,
 };
 
 enum timeseries_kind {

@@ -7,6 +7,11 @@
 Each library runs an idempotent producer, a transactional producer, and a consumer for each group
 protocol that it has. The test fails if a library reports an error to its application, or if a
 consumer does not get each committed record once and in order.
+
+With 20 failovers, in which the leader is killed, stopped or paused, this has passed for Java 4.4.0,
+librdkafka 2.16.0, franz-go 1.22.4, kcat 1.7.1 (whose transactions only commit), and kafka-python
+3.0.12 without transactions or KIP-848. When its coordinator refuses the connection, kafka-python's
+transactional producer drops the pending request instead of repeating it.
 """
 import argparse
 import itertools

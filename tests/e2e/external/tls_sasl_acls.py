@@ -162,7 +162,7 @@ class Jobs(Case):
         self.sent = 0
 
     def documented(self) -> list[Right]:
-        """Returns the permissions listed in docs/connect/external-security.md."""
+        """Returns the permissions listed in docs/connect/external-kafka.md."""
         rows = [("Read Describe", "topic", self.input),
                 ("Write Describe Create", "topic", self.output),
                 ("Create Read Write Describe", "topic", self.own),

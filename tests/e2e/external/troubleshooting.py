@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the troubleshooting section of docs/connect/external-kafka-reference.md.
+"""Tests the advice on external clusters in docs/problems and docs/rules/external-kafka.md.
 
 After the suggested fix, each record must be counted once and published once.
 

@@ -297,7 +297,9 @@ class Statistics(unittest.TestCase):
         used += "".join(p.read_text() for p in [ROOT / "docs/operate/monitoring.md",
                                                 *ROOT.glob("docs/problems/*.md")])
         table = (ROOT / "runtime/server/monitor/metric_table.c").read_text()
-        text += "\n".join(re.findall(r'"(leat_node_\w+)"', table))  # only a cluster has these
+        # Only a cluster, or a job with a mirror, has these. leat_progress is a table in PostgreSQL.
+        text += "\n".join([*re.findall(r'"(leat_node_\w+|leat_sink_drifted_rows)"', table),
+                           "leat_progress"])
         self.assertEqual(set(re.findall(r"\b(?:leat|process)_\w+", used)) -
                          set(re.findall(r"(?m)^(?:# TYPE )?(\w+)", text)), set())
         codes = re.findall(r'leat_problems\{code="(.*)"', text)
