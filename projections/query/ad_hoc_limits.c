@@ -10,11 +10,23 @@
 #include "runtime/db/db_limits.h"
 
 enum {
+    // Limit SQL_BYTES_MAX (Queries, bytes): The text of an ad hoc statement. The SQL in a job has
+    // SQLite's default limits instead, such as 2,000 columns and patterns of 50,000 bytes.
     SQL_BYTES_MAX = 100000,
+    // Limit VALUE_BYTES_MAX (Queries, bytes): A string or blob in ad hoc SQL. It is 16 MiB if the
+    // statement names a plain view and has no `like` or `glob` of its own.
     VALUE_BYTES_MAX = 2 << 20,
-    PATTERN_BYTES_MAX = 200, // like and glob may take this many steps for each byte of a string
+    // Limit PATTERN_BYTES_MAX (Queries, bytes): A pattern in ad hoc SQL that has a `like` or `glob`
+    // of its own. Matching may take this many steps for each byte of a string.
+    PATTERN_BYTES_MAX = 200,
+    // Limit PARAMETER_PATTERN_BYTES_MAX (Queries, bytes): A pattern of `like` or `glob` in a query
+    // that has got a parameter of more than this length. Use `instr` to find a longer string.
     PARAMETER_PATTERN_BYTES_MAX = 1024,
+    // Limit OPERATIONS_MAX (Queries, count): The instructions to which SQLite compiles an ad hoc
+    // statement, unless the statement names a plain view.
     OPERATIONS_MAX = 25000,
+    // Limit MEMORY_BYTES_MAX (Queries, bytes): SQLite's memory for an ad hoc statement, including a
+    // sort without an index in an export. Beyond it, the request gets status 413.
     MEMORY_BYTES_MAX = 256 << 20,
 };
 

@@ -19,6 +19,8 @@
 
 #define PARAM ":_leat_page_"
 
+// Limit KEY_BYTES_MAX (Queries, bytes): The values of one row in the `page` columns of a query,
+// which the cursor contains.
 enum { KEY_BYTES_MAX = 4096 };
 
 // The condition on one term. All earlier terms equal the key.

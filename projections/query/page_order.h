@@ -8,6 +8,7 @@
 
 #include "projections/query/query_internal.h"
 
+// Limit PAGE_TERMS_MAX (Queries, count): Columns in the option `page` of a query.
 enum { PAGE_TERMS_MAX = 8 };
 
 struct page_term {

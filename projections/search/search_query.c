@@ -8,6 +8,7 @@
 #include "projections/search/search_layout.h"
 #include "runtime/db/db_query.h"
 
+// Limit SEARCH_CALLS_MAX (Queries, count): Calls of `search()` in one statement.
 enum { SEARCH_CALLS_MAX = 64 };
 
 struct search_expansion {

@@ -26,6 +26,8 @@
 struct ddl;
 struct jobtable;
 
+// Limit SEARCH_KEY_COLUMNS_MAX (Queries, count): Columns in the primary key of a table that
+// `search()` reads.
 enum { SEARCH_KEY_COLUMNS_MAX = 32 };
 
 // Expands the calls of search(), and prepares the result like db_prepare_bytes.

@@ -22,12 +22,18 @@
 #include "runtime/base/heap.h"
 
 enum {
-    TYPED_WORDS_MAX = 32,    // later words are ignored
+    // Limit TYPED_WORDS_MAX (Queries, count): Words of the text that `search()` looks for. Later
+    // words are ignored.
+    TYPED_WORDS_MAX = 32,
     RANK_HALVING_WORDS = 16, // an occurrence after so many words counts half
     EXCERPT_WORDS = 24,
     EXCERPT_WORDS_BEFORE = 5, // the context before the first match
-    EXCERPT_BYTES_MAX = 1000, // before escaping
+    // Limit EXCERPT_BYTES_MAX (Queries, bytes): The `excerpt` of `search()`, before it is escaped
+    // as HTML.
+    EXCERPT_BYTES_MAX = 1000,
     // How much of a row's text is examined. No deadline can interrupt a function.
+    // Limit EXCERPT_SOURCE_BYTES_MAX (Queries, bytes): The beginning of a row's text from which
+    // `search()` takes its `excerpt`, divided evenly among the searched columns.
     EXCERPT_SOURCE_BYTES_MAX = 1 << 20,
 };
 

@@ -11,6 +11,10 @@
 #include "runtime/plan/entities/command_record.h"
 #include "runtime/server/server.h"
 
+// Limit COMMAND_WAITERS_MAX (Entities, count): HTTP requests that wait for the results of their
+// commands. More get status 503.
+// Limit COMMAND_WAITING_BYTES_MAX (Entities, bytes): The size of the commands of all HTTP requests
+// that wait for their results. Beyond it, a request gets status 503.
 enum { COMMAND_WAITERS_MAX = 4096, COMMAND_WAITING_BYTES_MAX = 64 << 20 };
 
 struct waiter_group;

@@ -9,6 +9,9 @@
 //   replace              a linear-time search; in a query, the growth of a string is limited
 //   json_patch           refuses two large objects, and otherwise calls the built-in function
 //   printf, format       refuse large widths, and otherwise call the built-in function
+//
+// Hundreds of calls, or a long `like` pattern, on one string of megabytes can still exceed the
+// deadline.
 #include <math.h>
 #include <string.h>
 
@@ -18,8 +21,14 @@
 
 enum {
     COMPARISONS_PER_CHECK = 100000, // the work of trim between two checks of the deadline
+    // Limit PATCH_COMPARISONS_MAX (Queries, count): The product of the numbers of keys in the two
+    // arguments of `json_patch`.
     PATCH_COMPARISONS_MAX = 100000000,
+    // Limit REPLACE_GROWN_BYTES_MAX (Queries, bytes): A string that `replace` has made longer in a
+    // query.
     REPLACE_GROWN_BYTES_MAX = 2 << 20,
+    // Limit FORMAT_WIDTHS_MAX (Queries, bytes): The widths in the format of one `printf` or
+    // `format` in SQL.
     FORMAT_WIDTHS_MAX = 2 << 20,
 };
 

@@ -103,7 +103,9 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
     return await_position(c, j, true);
 }
 
-enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies
+// Limit TYPES_COLUMNS_MAX (Queries, count): Columns whose types the header `Leat-Types` lists,
+// since a longer header would be too long for some proxies.
+enum { TYPES_COLUMNS_MAX = 200 };
 enum { NAMES_BYTES_MAX = 2000 };
 
 static void tell_types(struct http_call *c, const struct query_answer *rows)
@@ -225,6 +227,8 @@ static void answer_no_row(struct http_call *c, const char *query)
     json_put_text(&c->answer.body, "error", text);
 }
 
+// Limit ETAG_BYTES_MAX (Queries, bytes): The value of a query's `etag` column. If the value is
+// longer or null, the `ETag` is a hash of the result, as without that option.
 enum { ETAG_BYTES_MAX = 200 };
 
 // Makes a cell the response's ETag. With NULL or a long value the ETag stays a hash of the body.

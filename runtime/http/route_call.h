@@ -23,6 +23,7 @@
 #include "runtime/http/caller.h"
 #include "runtime/record/value.h"
 
+// Limit HTTP_ARGS_MAX (Queries, count): Parameters of one request.
 enum { HTTP_FIELDS_MAX = 18, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 4, HTTP_ARGS_MAX = 64 };
 
 enum http_type { HTTP_TEXT, HTTP_INT, HTTP_NUMBER, HTTP_BOOL, HTTP_OBJECT, HTTP_ARRAY, HTTP_ANY };

@@ -33,15 +33,26 @@
 #include "runtime/http/login/end_users.h"
 
 enum {
+    // Limit STREAMS_MAX (HTTP, count): Open streams, such as live queries, or a quarter of the
+    // process's limit of open files if that is less. More get status 503.
     STREAMS_MAX = 8192,
-    OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,    // for routes that need no token
-    OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024, // all such bodies together
+    // Limit OPEN_BODY_BYTES_MAX (HTTP, bytes): The body of a request to a route without one of the
+    // scopes `produce`, `command`, `deploy`, `purge`, `admin` and `login`. A larger one gets status
+    // 413.
+    OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,
+    // Limit OPEN_BODIES_BYTES_MAX (HTTP, bytes): The bodies of all current requests to routes
+    // without one of the scopes `produce`, `command`, `deploy`, `purge`, `admin` and `login`.
+    // Beyond it, a request gets status 503.
+    OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024,
     FAREWELL_MS = 1000,                       // how long a stopping server writes its last answers
     FAREWELL_EACH_MS = 2,                     // the additional time for each of them
 };
 
 enum {
-    GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024, // all other bodies, except the administrator's
+    // Limit GUARDED_BODIES_BYTES_MAX (HTTP, bytes): The bodies of all current requests to routes
+    // with the scope `produce`, `command`, `deploy`, `purge`, `admin` or `login`, not counting
+    // those with the admin token. Beyond it, a request gets status 503.
+    GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024,
     STRANGER_BODY_BYTES_MAX = 1024,     // a body without a credential, where one is required
     REFUSED_BODY_BYTES_MAX = 64 * 1024, // the longest body that is skipped after a 401 or 403
 };

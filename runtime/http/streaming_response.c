@@ -36,11 +36,20 @@
 #include "runtime/record/json_put.h"
 
 enum {
+    // Limit STREAM_LAG_BYTES (HTTP, bytes): The unsent events of a stream. A client that stays
+    // further behind for 10 seconds gets the event `end` with the code `slow`.
     STREAM_LAG_BYTES = 1024 * 1024,
+    // Limit STREAM_TIMEOUT_MS (HTTP, ms): How long the client of a stream may read nothing before
+    // it gets the event `end` with the code `slow`.
     STREAM_TIMEOUT_MS = 10000,
+    // Limit QUEUE_BYTES_MAX (HTTP, bytes): The unsent events of a stream at which it ends at once,
+    // with the code `slow`. While all streams together buffer more than 32 MiB, this drops to 16
+    // KiB.
     QUEUE_BYTES_MAX = 4 * 1024 * 1024,
     QUEUE_SHARE_BYTES = 16 * 1024,
     ALL_BYTES_TIGHT = 32 * 1024 * 1024,
+    // Limit ALL_BYTES_MAX (HTTP, bytes): The unsent events of all streams. Beyond it, an event that
+    // would take a stream's backlog over 16 KiB ends that stream.
     ALL_BYTES_MAX = 128 * 1024 * 1024,
     FEED_AHEAD_BYTES = 16 * 1024, // feed.step is not called while more bytes are unsent
     SOCKET_BYTES = 128 * 1024,    // limits the kernel's send buffer, which could reach megabytes
@@ -50,7 +59,9 @@ enum {
     COMMENT_MS = 15000,
     PROBE_MS = 1000,
     RECHECK_MS = 1000, // how soon a stream ends after its token or session has expired
-    LINGER_S = 120,    // how long a slow client can still read the final event
+    // Limit LINGER_S (HTTP, s): How long a client that has stopped reading can still read the last
+    // event of its stream. The connection is then closed, as is that of an unread export.
+    LINGER_S = 120,
 };
 
 static const char too_slow[] =

@@ -23,6 +23,10 @@
 #include "runtime/engine/store.h"
 
 // Both exceed what can be waiting for a result (api/command_waiters.h).
+// Limit FAILED_REQUESTS_MAX (Entities, count): Failed commands from HTTP requests that a job keeps
+// parked. Beyond it, the oldest are deleted.
+// Limit FAILED_REQUEST_BYTES_MAX (Entities, bytes): The size of the failed commands from HTTP
+// requests that a job keeps parked. Beyond it, the oldest are deleted.
 enum { FAILED_REQUESTS_MAX = 5000, FAILED_REQUEST_BYTES_MAX = 128 << 20 };
 
 // A copy of what the rows say, oldest first. It starts zeroed.

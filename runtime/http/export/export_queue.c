@@ -5,7 +5,11 @@
 #include "runtime/http/http_internal.h"
 #include "runtime/http/shard_routing.h"
 
-enum { EXPORTS_MAX = 64, PRINCIPAL_EXPORTS_MAX = 16 }; // queued or running
+// Limit EXPORTS_MAX (Queries, count): Exports that run or wait. Two run at a time. More get status
+// 503.
+// Limit PRINCIPAL_EXPORTS_MAX (Queries, count): Exports of one user or token that run or wait,
+// except for the administrator. One runs at a time. More get status 503.
+enum { EXPORTS_MAX = 64, PRINCIPAL_EXPORTS_MAX = 16 };
 
 // Counts the exports that take turns with `r`, and finds the oldest.
 static int count_rivals(const struct request *r, struct request **oldest)

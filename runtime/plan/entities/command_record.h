@@ -13,9 +13,14 @@
 #include "runtime/plan/entities/plan_entities.h"
 
 enum {
-    COMMAND_BYTES_MAX = 1024 * 1024, // the limit of a command's value, and of its events together
+    // Limit COMMAND_BYTES_MAX (Entities, bytes): A command, and also its events together with their
+    // header `leat.types`. A larger request gets status 413.
+    COMMAND_BYTES_MAX = 1024 * 1024,
+    // Limit COMMAND_EVENTS_MAX (Entities, count): Events of one command.
     COMMAND_EVENTS_MAX = 100,
+    // Limit COMMAND_KEY_BYTES_MAX (Entities, bytes): The idempotency key of a command.
     COMMAND_KEY_BYTES_MAX = 255,
+    // Limit COMMAND_ID_BYTES_MAX (Entities, bytes): The id of an entity.
     COMMAND_ID_BYTES_MAX = 1024,
 };
 

@@ -10,18 +10,32 @@
 #include <stdint.h>
 
 enum {
-    LIVE_ROUND_MS = 100,     // commits within this time are combined into one rerun of a query
-    LIVE_REFRESH_MS = 10000, // a query may read the clock, so it is rerun at least this often
-    LIVE_LINGER_MS = 60000,  // how long a query is kept without subscribers
-    LIVE_SHARE = 10,         // a worker is busy for at most 1/LIVE_SHARE of the time
-    LIVE_SLICE_US = 10000,   // a worker pauses after running queries for this long
-    LIVE_SLOW_US = 5000,     // a query that takes longer is moved to the slow-query thread
-    LIVE_EVENT_US = 10,      // estimated CPU time to write one event to a subscriber
-    LIVE_TRIES = 3,          // consecutive failures that end the streams of a query
-    LIVE_ROWS_BYTES_MAX = 1024 * 1024, // limit on one query's result, as JSON
-    LIVE_LOG_BYTES_MAX = 256 * 1024,   // limit on one query's log of recent diffs
+    // Limit LIVE_ROUND_MS (Queries, ms): The shortest time between two runs of a live query.
+    // Commits within it are combined. A subscriber that requests a minimum position causes one more
+    // run.
+    LIVE_ROUND_MS = 100,
+    // Limit LIVE_REFRESH_MS (Queries, ms): How often a live query that reads the clock, as with
+    // `'now'`, is run while its job commits nothing.
+    LIVE_REFRESH_MS = 10000,
+    // Limit LIVE_LINGER_MS (Queries, ms): How long a live query without subscribers stays cached,
+    // unless memory is low. It is not run meanwhile.
+    LIVE_LINGER_MS = 60000,
+    LIVE_SHARE = 10,       // a worker is busy for at most 1/LIVE_SHARE of the time
+    LIVE_SLICE_US = 10000, // a worker pauses after running queries for this long
+    LIVE_SLOW_US = 5000,   // a query that takes longer is moved to the slow-query thread
+    LIVE_EVENT_US = 10,    // estimated CPU time to write one event to a subscriber
+    LIVE_TRIES = 3,        // consecutive failures that end the streams of a query
+    // Limit LIVE_ROWS_BYTES_MAX (Queries, bytes): The result of a live query, as JSON. A larger one
+    // ends its streams with the code `too-large`. Live ad hoc SQL also keeps its limit of rows.
+    LIVE_ROWS_BYTES_MAX = 1024 * 1024,
+    // Limit LIVE_LOG_BYTES_MAX (Queries, bytes): The recent diffs that a live query keeps for
+    // clients that reconnect, or an equal share of 8 MiB if that is less. A client that has missed
+    // more gets the whole result again.
+    LIVE_LOG_BYTES_MAX = 256 * 1024,
     LIVE_ALL_LOGS_BYTES_MAX = 8 * 1024 * 1024,
-    LIVE_BYTES_MAX = 64 * 1024 * 1024, // limit on the memory of all live queries
+    // Limit LIVE_BYTES_MAX (Queries, bytes): The memory of all live queries. Beyond it, a new query
+    // gets status 503, and a growing one is ended.
+    LIVE_BYTES_MAX = 64 * 1024 * 1024,
 };
 
 struct live_facts {

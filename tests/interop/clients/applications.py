@@ -70,7 +70,8 @@ class Page(unittest.TestCase):
 
     def code(self, language, page="applications"):
         text = (ROOT / f"docs/jobs/{page}.md").read_text().replace("127.0.0.1:8080", self.blog.http)
-        return re.findall(rf"(?ms)^```{language}\n(.*?)^```", text)
+        over_http = text.partition("\n## SQLite tools\n")[0]  # sqlite_tools.py runs the rest
+        return re.findall(rf"(?ms)^```{language}\n(.*?)^```", over_http)
 
     def output(self, *command):
         return subprocess.check_output(command, env=self.env, text=True).splitlines()

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Datasette, SQLAlchemy and DuckDB list and read all tables of a running job, through current.db.
 
-Python's sqlite3 is the oracle. The programs of docs/jobs/sqlite-tools.md run as printed.
+Python's sqlite3 is the oracle. Their programs in docs/jobs/applications.md run as printed.
 """
 
 import contextlib
@@ -28,7 +28,7 @@ import sqlalchemy as sa
 from tests.support.server import ROOT, Server, free_port, leat, main, until
 
 SCANNER, = Path(duckdb_extension_sqlite_scanner.__file__).parent.glob("**/*.duckdb_extension")
-GUIDE = (ROOT / "docs/jobs/sqlite-tools.md").read_text()
+GUIDE = (ROOT / "docs/jobs/applications.md").read_text().split("\n## SQLite tools\n")[1]
 SHOP = """job "shop" { edition = 5 }
 local sales = from "sales" { time = "at", schema = schema "sale" {
     id = "integer", shop = "text?", title = "text", price = "decimal(10,2)", at = "time" } }
