@@ -467,7 +467,7 @@ static const struct setting settings[] = {
 const struct word word_into = {
     .name = "into",
     .about =
-        "Upserts each record as a row: inserts it, or replaces the row with the same primary key.",
+        "Upserts each record as a row: inserts it, or updates the row with the same primary key.",
     .example = ":into(totals)",
     .after = PLACE_STREAM | PLACE_AGGREGATE,
     .settings = settings,

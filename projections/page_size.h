@@ -12,6 +12,11 @@
 // assumption SQLite would log both pages of a sector (pagerWriteLargeSector) and pad each commit
 // (walFrames), which costs more than pages of 4 KiB. A standby's redo of byte ranges assumes the
 // same at either size, and its checksums detect a violation.
+//
+// Narrow means that the job has tables but no operator with state, and that no table has a json or
+// blob column, or more than 16 columns. Rows of 490 to 1,000 bytes overflow a small page, unless
+// their key is a single integer. For a backlog that mostly inserts random keys, large pages save
+// about 5% of the CPU time.
 #ifndef LEAT_PROJECTIONS_PAGE_SIZE_H
 #define LEAT_PROJECTIONS_PAGE_SIZE_H
 

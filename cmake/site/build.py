@@ -81,7 +81,8 @@ def pages_in(pattern: str) -> Navigation:
 def sections() -> Iterator[dict[str, str | Navigation]]:
     for section in (ROOT / "docs/README.md").read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, rows = section.partition("\n")
-        yield {title: [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", rows)]}
+        yield {title: [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", rows)
+                       if not page.endswith("README.md")]}
 
 
 def write_redirects(site: Path) -> None:
@@ -96,6 +97,7 @@ def write_redirects(site: Path) -> None:
 def navigation() -> Navigation:
     return [{"Overview": "README.md"}, {"Contents": "docs/README.md"}, *sections(),
             {"Reference": pages_in("docs/reference/*.md")},
+            {"Diagnostics": pages_in("docs/diagnostics/*.md")},
             {"Problems": pages_in("docs/problems/*.md")},
             {"Examples": pages_in("examples/README.md") + pages_in("examples/*/README.md")},
             "CHANGELOG.md", "ARCHITECTURE.md"]
@@ -112,7 +114,8 @@ def main(site: Path) -> int:
         added = {"docs_dir": str(sources), "site_dir": str(site), "nav": navigation()}
         lines = "".join(f"{key}: {json.dumps(value)}\n" for key, value in added.items())
         config.write_text(Path(__file__).with_name("mkdocs.yml").read_text() + lines)
-        status = subprocess.call([sys.executable, "-m", "mkdocs", "build", "--strict", "-f", config])
+        mkdocs = [sys.executable, "-m", "mkdocs", "build", "--strict", "-f", str(config)]
+        status = subprocess.call(mkdocs)
     if status == 0:
         write_redirects(site)
     return status

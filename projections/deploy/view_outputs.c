@@ -138,7 +138,7 @@ const char *view_outputs_warning(struct db *db, bool is_planned, struct arena *a
     if (text.n == 0)
         return NULL;
     buf_append_str(&text, ". To publish all rows again, change the topic of :to and reload the job "
-                          "(docs/jobs/materialized-views.md)");
+                          "(docs/rules/views.md)");
     return arena_move_str(a, &text);
 }
 

@@ -22,6 +22,11 @@
 // first. The versions of a table with a history are buffered too, unless a record is parked. A
 // row's writes are then not merged if one of them is out of order or deletes it, and with foreign
 // keys an out-of-order write gives TABLES_REDO.
+//
+// The first eight records of a step still have savepoints. After TABLES_REDO the step is aborted
+// and runs again with savepoints, and the job stays on that plain path for up to 32 times as many
+// records. An abort empties the operators' caches, so the state that they must read again counts as
+// records too.
 #ifndef LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 #define LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 

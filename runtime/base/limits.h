@@ -126,7 +126,9 @@
 #define LUA_TIME_MS_MAX 1000
 // What one call may return, apart from LUA_MEMORY_MAX; more is an error of class budget.
 #define CALL_RESULT_BYTES_MAX (64 * 1024 * 1024)
-#define STATE_BYTES_MAX (1024 * 1024) // one keyed state row: class budget
+// Limit STATE_BYTES_MAX (Jobs, bytes): The state of one key in one operator, such as `ctx.state`.
+// A record that exceeds it is parked with class `budget`.
+#define STATE_BYTES_MAX (1024 * 1024)
 // The state in memory of a job without a share of the budget, as in a replay or a test build.
 #if LEAT_TESTING
 #define JOB_CACHE_BYTES 1024             // limit between steps; the least recently used rows go
@@ -158,36 +160,81 @@
 #define OUTBOX_SLICE_ROWS 500
 #endif
 #define OUTBOX_LOCKED_MS_MAX 10000 // if the application holds its lock longer, the status says so
+// Limit LATE_SAMPLE_ROWS (Jobs, count): The latest late records of each operator that
+// `leat job --late` and the table `_leat_late` keep.
 #define LATE_SAMPLE_ROWS 100
 #define COMMIT_LOG_KEEP_MS (24 * 3600 * 1000)
 #define WAL_BYTES_MAX (64 * 1024 * 1024)
 
 // --- schemas ---
-#define SCHEMA_BYTES_MAX (1024 * 1024) // the text of one schema
-#define SCHEMA_NAMES_MAX 10000         // fields, named types and symbols of one schema
-#define SCHEMA_PARTS_MAX 100           // schemas that one refers to, directly or not
-#define SCHEMA_STEPS_MAX 1000000       // the work of one comparison, check or search for a branch
-#define SCHEMA_PROGRAMS_MAX 1000       // writers' schemas that one reader keeps compiled
-#define AVRO_EMPTY_ELEMENTS_MAX 10000  // elements of one value that take no bytes
-#define AVRO_VALUES_MAX 1500000        // fields and elements of one value, at all depths
-// One match of a JSON Schema's pattern; more is an error of class budget.
+// Limit SCHEMA_BYTES_MAX (Schemas, bytes): The text of one Avro schema, JSON Schema or `.proto`
+// file. An Avro schema or JSON Schema may be nested 64 levels deep, as may a value in any of the
+// three formats, and a chain of references and combinators in a JSON Schema.
+#define SCHEMA_BYTES_MAX (1024 * 1024)
+// Limit SCHEMA_NAMES_MAX (Schemas, count): Fields, named types, symbols and aliases of an Avro
+// schema, or declarations of a `.proto` file, including those of its references. A JSON Schema may
+// have as many `$id` values and anchors, ten times as many values in one `enum`, and about 1 MB of
+// defaults. Beyond this many fields, its reused definitions become objects with arbitrary fields.
+#define SCHEMA_NAMES_MAX 10000
+// Limit SCHEMA_PARTS_MAX (Schemas, count): Schemas that one schema references, directly or
+// indirectly.
+#define SCHEMA_PARTS_MAX 100
+// Limit SCHEMA_STEPS_MAX (Schemas, count): Steps of one compatibility check of Avro or JSON Schema,
+// which may also nest 256 levels deep; beyond that, the schema is rejected. Validating one value
+// against a JSON Schema has the same limit, and then parks the record with the class `budget`.
+#define SCHEMA_STEPS_MAX 1000000
+// Limit SCHEMA_PROGRAMS_MAX (Schemas, count): Writer schemas for which a job keeps a decoder. The
+// least recently used one is evicted.
+#define SCHEMA_PROGRAMS_MAX 1000
+// Limit AVRO_EMPTY_ELEMENTS_MAX (Schemas, count): Elements of one Avro value that occupy no bytes,
+// such as `null`.
+#define AVRO_EMPTY_ELEMENTS_MAX 10000
+// Limit AVRO_VALUES_MAX (Schemas, count): Fields and elements of one Avro value, or messages and
+// elements of one Protobuf record, at all depths. In Avro, a map entry, a long default and an
+// unreadable value each count as more than one, and defaults may add 16 MiB to a written value.
+#define AVRO_VALUES_MAX 1500000
+// Limit PATTERN_STEPS_MAX (Schemas, count): Steps of one match of a JSON Schema's pattern. More
+// park the record with the class `budget`.
 #define PATTERN_STEPS_MAX 20000
+// Limit PATTERN_DEPTH_MAX (Schemas, count): The depth of one match of a JSON Schema's pattern. Each
+// repetition of a group adds to it.
 #define PATTERN_DEPTH_MAX 1000
+// Limit PATTERN_HEAP_BYTES_MAX (Schemas, bytes): The memory of one match of a JSON Schema's
+// pattern.
 #define PATTERN_HEAP_BYTES_MAX (1024 * 1024)
+// Limit SUBJECT_BYTES_MAX (Schemas, bytes): The name of a subject, which may have no control
+// characters.
 #define SUBJECT_BYTES_MAX 255
-#define REGISTRY_WAIT_MS_MAX 10000 // for a write of _schemas, and for another registry's answer
-#define REGISTRY_ANSWER_BYTES_MAX (10 * 1024 * 1024) // one answer of another registry
+// Limit REGISTRY_WAIT_MS_MAX (Schemas, ms): The wait for a response of an external registry, and
+// for a write of the built-in one.
+#define REGISTRY_WAIT_MS_MAX 10000
+// Limit REGISTRY_ANSWER_BYTES_MAX (Schemas, bytes): One response of an external registry.
+#define REGISTRY_ANSWER_BYTES_MAX (10 * 1024 * 1024)
 
 // --- HTTP ---
-#define HTTP_CONN_MAX 256            // connections that streams always leave for other requests
-#define HTTP_WAITS_MAX 192           // connections that wait for a position
-#define HTTP_CONN_BYTES (128 * 1024) // headers of a request and its answer: a position may be long
+// Limit HTTP_CONN_MAX (HTTP, count): Connections in addition to the limit of open streams. Further
+// connections wait.
+#define HTTP_CONN_MAX 256
+// Limit HTTP_WAITS_MAX (HTTP, count): Requests that wait for a position. More get status 503.
+#define HTTP_WAITS_MAX 192
+// Limit HTTP_CONN_BYTES (HTTP, bytes): The URL and headers of a request, together with the headers
+// of its response. More give status 414 or 431.
+#define HTTP_CONN_BYTES (128 * 1024)
 #define HTTP_REQUEST_MS_MAX 10000
-#define HTTP_BODY_BYTES_MAX (32 * 1024 * 1024) // a larger request body is answered with 413
+// Limit HTTP_BODY_BYTES_MAX (HTTP, bytes): The body of a request to a route with the scope
+// `produce`, `command`, `deploy`, `purge`, `admin` or `login`. A larger one gets status 413.
+#define HTTP_BODY_BYTES_MAX (32 * 1024 * 1024)
+// Limit QUERY_ROWS_MAX (Queries, count): Rows of one page, and of ad hoc SQL that has no literal
+// `limit` and is not an export.
 #define QUERY_ROWS_MAX 1000
+// Limit QUERY_MS_MAX (Queries, ms): How long a statement may run, unless it has a `timeout` or is
+// an export.
 #define QUERY_MS_MAX 1000
+// Limit QUERY_BYTES_MAX (Queries, bytes): One page of a result, or a result that is not an export.
 #define QUERY_BYTES_MAX (16 * 1024 * 1024)
 #define POSITION_BYTES_MAX 3584 // the position of an answer, which must fit among 4 KiB of headers
+// Limit MIN_POSITION_WAIT_MS (Queries, ms): How long an HTTP request waits for its minimum
+// position. It then gets status 504.
 #define MIN_POSITION_WAIT_MS 5000
 
 #endif

@@ -34,7 +34,9 @@
 
 enum {
     // Limit STREAMS_MAX (HTTP, count): Open streams, such as live queries, or a quarter of the
-    // process's limit of open files if that is less. More get status 503.
+    // process's limit of open files if that is less. More get status 503. Where a login or ACLs
+    // apply, one token or user may have a quarter of them, including downloads; local commands are
+    // exempt.
     STREAMS_MAX = 8192,
     // Limit OPEN_BODY_BYTES_MAX (HTTP, bytes): The body of a request to a route without one of the
     // scopes `produce`, `command`, `deploy`, `purge`, `admin` and `login`. A larger one gets status
@@ -53,7 +55,9 @@ enum {
     // with the scope `produce`, `command`, `deploy`, `purge`, `admin` or `login`, not counting
     // those with the admin token. Beyond it, a request gets status 503.
     GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024,
-    STRANGER_BODY_BYTES_MAX = 1024,     // a body without a credential, where one is required
+    // Limit STRANGER_BODY_BYTES_MAX (Security, bytes): Body of a request without a credential on a
+    // server that requires one, as in `POST /v1/session`. More gives status 413.
+    STRANGER_BODY_BYTES_MAX = 1024,
     REFUSED_BODY_BYTES_MAX = 64 * 1024, // the longest body that is skipped after a 401 or 403
 };
 

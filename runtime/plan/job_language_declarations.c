@@ -125,8 +125,10 @@ static const struct setting job_settings[] = {
      .example = "job \"shop\" { shards = \"by key\" }"},
     {SETTING("page_size", CHOICE, struct plan, page_size), .choices = page_size_names,
      .flags = SETTING_WHEN | SETTING_UNSTORED,
-     .about = "The page size of a new version's database. Small pages halve the writes of steady "
-              "traffic, and large ones suit rows of more than 450 bytes.",
+     .about = "The page size of a new version's database. Small pages halve the writes of "
+              "steady traffic. Large ones suit rows of more than 450 bytes, and disks on which "
+              "a power cut can destroy a whole sector of 4 KiB. `\"auto\"` chooses 2 KiB for a "
+              "job with only narrow tables and no other state.",
      .example = "job \"shop\" { page_size = \"4KiB\" }"},
     {0},
 };
@@ -168,7 +170,9 @@ static const struct setting schema_settings[] = {
 
 static const struct word declaration_schema = {
     DECLARATION("schema", FILE, FILE),
-    .about = "Declares the shape of records, for `from` and `:to`.",
+    .about = "Declares the shape of records, for `from` and `:to`. With the schemas that it "
+             "contains, it may be 100 levels deep. All uses of inline schemas in a job may have "
+             "250,000 fields together.",
     .example = "local priced = schema \"priced\" { id = \"integer\", amount = \"decimal(9,2)\", "
                "note = \"text?\" }\n"
                "from \"orders\" { schema = priced } :select { \"id\", \"amount\" } :to \"out\"",

@@ -1,7 +1,6 @@
 # leat_describe checks the tables of the job language and writes them to tables.json. leat cannot be
 # built without that file, since the editor annotations are generated from it.
-add_executable(leat_describe dump_language_docs.c dump_broker_tables.c
-    ../server/monitor/metric_table.c)
+add_executable(leat_describe dump_language_docs.c ../server/monitor/metric_table.c)
 target_link_libraries(leat_describe PRIVATE leat_scripts leat_operators leat_projections
     leat_broker)
 

@@ -16,12 +16,14 @@
 #include "runtime/io/file.h"
 #include "runtime/server/monitor/metric_table.h"
 #include "runtime/base/datetime.h"
+#include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/metadata/broker_settings.h"
+#include "runtime/broker/metadata/topic_config.h"
 #include "runtime/engine/class.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/job_language_declarations.h"
 #include "runtime/record/json_put.h"
-#include "runtime/reference/dump_broker_tables.h"
 #include "scripts/settings.h"
 #include "scripts/reference_entries.h"
 
@@ -304,6 +306,64 @@ static void put_edition_rules(struct buf *out)
     json_put_close(out, ']');
 }
 
+// `defaults` is the struct in which the setting has its field.
+static void put_config_entry(struct buf *out, const struct config_entry *entry,
+                             const void *defaults)
+{
+    struct buf value = BUF_EMPTY;
+
+    config_print(entry, defaults, &value);
+    json_put_open(out, NULL, '{');
+    put_text(out, "name", entry->name);
+    put_text(out, "about", entry->about);
+    put_text(out, "default", buf_cstr(&value));
+    put_text(out, "broker_name", entry->broker_name != NULL ? entry->broker_name : "");
+    json_put_bool(out, "at_start", entry->at_start);
+    json_put_bool(out, "unlisted", entry->unlisted);
+    json_put_close(out, '}');
+    buf_deinit(&value);
+}
+
+static void put_broker_settings(struct buf *out)
+{
+    struct broker_config defaults;
+    struct config_entry entry;
+
+    broker_config_default(&defaults);
+    json_put_open(out, "topic_settings", '[');
+    for (size_t i = 0; i < topic_config_n_entries; i++)
+        put_config_entry(out, &topic_config_entries[i], &defaults.topic);
+    json_put_close(out, ']');
+    json_put_open(out, "broker_settings", '[');
+    for (size_t i = 0; broker_settings_next(&i, &entry);)
+        if (entry.broker_name == NULL) // the others are the defaults of topics
+            put_config_entry(out, &entry, &defaults);
+    json_put_close(out, ']');
+}
+
+static void put_operation(struct buf *out, const char *name, enum acl_operation operation)
+{
+    put_text(out, name, operation != 0 ? acl_operation_name(operation) : "");
+}
+
+static void put_apis(struct buf *out)
+{
+    json_put_open(out, "apis", '[');
+    for (const struct api *api = api_table.rows; api < api_table.rows + api_table.n; api++) {
+        json_put_open(out, NULL, '{');
+        json_put_int(out, "key", api->key);
+        json_put_int(out, "min", api->min);
+        json_put_int(out, "max", api->max);
+        put_operation(out, "cluster", api->permission.cluster);
+        put_operation(out, "transaction", api->permission.transaction.operation);
+        put_operation(out, "group", api->permission.group.operation);
+        put_operation(out, "each", api->permission.each);
+        json_put_bool(out, "or_cluster", api->permission.or_cluster);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+}
+
 static int put_all(struct buf *out, struct err *e)
 {
     json_put_open(out, NULL, '{');
@@ -314,7 +374,8 @@ static int put_all(struct buf *out, struct err *e)
         rc = put_classes(out, e);
     put_metrics(out);
     put_edition_rules(out);
-    dump_broker_tables(out);
+    put_broker_settings(out);
+    put_apis(out);
     json_put_open(out, "own_tables", '[');
     for (size_t i = 0; system_table_at(i) != NULL && rc == 0; i++)
         rc = put_system_table(out, system_table_at(i), e);

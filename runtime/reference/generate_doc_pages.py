@@ -169,8 +169,8 @@ def diagnostic_codes(_: Tables) -> Blocks:
 
     yield ("`leat docs CODE` explains a code, and [the guide](../diagnostics/README.md) describes "
            "how to acknowledge or silence it. The severity `result` means that a result may be "
-           "wrong, and `law` is [the guarantee](../jobs/guarantees.md) at risk. The last column has the "
-           "first [edition](editions.md) in which the code fails `leat check --strict`.")
+           "wrong, and `law` is [the guarantee](../jobs/guarantees.md) at risk. The last column "
+           "has the first [edition](editions.md) in which the code fails `leat check --strict`.")
     yield table(["code", "severity", "law", "reported", "strict from edition"],
                 map(cells, read_diagnostics.catalogue()))
 

@@ -44,7 +44,8 @@ class Limit(NamedTuple):
 
 def value_of(name: str, source: str) -> int:
     """Computes a constant of `source`, or else of base/limits.h. Raises ValueError if it cannot."""
-    code = re.sub(r"//.*", "", source + (ROOT / "runtime/base/limits.h").read_text("utf-8"))
+    code = source + (ROOT / "runtime/base/limits.h").read_text("utf-8")
+    code = re.sub(r"//[^\n]*|#if LEAT_TESTING\n.*?#e(?:lse|ndif)", "", code, flags=re.S)
     found = re.search(rf"#define {name} +(.+)|\b{name} = ([^,;}}\n]+)", code)
     if not found:
         raise ValueError(f"{name} is not defined in this file")

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Metamorphic testing: a test's records are sent again at another pace, or with a failure, and the
-// job must end with the same results (laws 2 and 3 in docs/jobs/laws.md). The variations:
+// job must end with the same results (laws 2 and 3 in docs/jobs/guarantees.md). The variations:
 //
 //   pace 1        the job also runs while the clock moves to each record's timestamp
 //   pace 1 + k    the job is paused before the k-th record, and reads the rest as a backlog

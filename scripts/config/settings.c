@@ -546,8 +546,10 @@ static const struct server_setting known[] = {
               .example = "registry = { json_policy = \"strict\" }"}},
     {settings_read_text, IN(registry.url),
      .term = {"registry.url", "string",
-              .about = "An external registry, for jobs, commands and topics that require "
-                       "a schema. The embedded registry is then disabled.",
+              .about = "An external registry, for jobs, commands and topics that require a "
+                       "schema. The embedded registry is then disabled. The URL may have a "
+                       "path, but no password. leat calls it with libcurl, follows no "
+                       "redirects, and uses `https_proxy` and `http_proxy` except for loopback.",
               .example = "registry = { url = \"https://schemas.example\" }"}},
     {settings_read_text, IN(registry.user),
      .term = {"registry.user", "string",

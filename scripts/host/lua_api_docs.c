@@ -224,8 +224,9 @@ static const struct reference_entry test_terms[] = {
                 "  t:expect(\"out\", { { amount = 30 } })\n"
                 "end)"},
     {"t:respond", "fun(sink: string, responses: any[])",
-     .about = "Sets the next responses of an HTTP sink, after which it responds with 200. Each is "
-              "a status, `\"timeout\"`, `\"refused\"`, or `{ status, body, headers, after }`.",
+     .about = "Sets the next responses of an HTTP sink, after which it responds with 200. Each "
+              "is a status, `\"timeout\"`, `\"refused\"`, or `{ status, body, headers, after "
+              "}`. A timeout takes 15 s, and `after` delays a response.",
      .example = "from \"orders\" :http \"crm\"\n"
                 "test(\"a rejected request is parked\", function(t)\n"
                 "  t:respond(\"crm\", { 422 })\n"
@@ -233,9 +234,10 @@ static const struct reference_entry test_terms[] = {
                 "  t:parked { { class = \"sink\" } }\n"
                 "end)"},
     {"t:requests", "fun(sink: string, requests: table[])",
-     .about = "Compares the deliveries that an HTTP sink has been sent since the last call, once "
-              "for each id, by any of `method`, `path`, `key`, `body`, `headers`, `attempts`, "
-              "`status`, `batch` and `id`.",
+     .about = "Compares the deliveries that an HTTP sink has been sent since the last call, "
+              "once for each id, by any of `method`, `path`, `key`, `body`, `headers`, "
+              "`attempts`, `status`, `batch` and `id`. A body that is not JSON is a string, or "
+              "`body_base64` if it is not UTF-8.",
      .example = "from \"orders\" :http(\"crm\", { path = \"/:customer\" })\n"
                 "test(\"sends a request\", function(t)\n"
                 "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
@@ -243,7 +245,9 @@ static const struct reference_entry test_terms[] = {
                 "end)"},
     {"t:written", "fun(sink: string, table: string, rows: table[])",
      .about = "Compares all rows of a table that the job writes with `:postgres`, by the named "
-              "columns. Appended rows are in their order, and a mirror's in that of its key.",
+              "columns. Appended rows are in their order, and a mirror's in that of its key. "
+              "The simulated server has no constraints, and copies a view at once. Its times "
+              "and decimals are strings.",
      .example = "from \"orders\" :into(totals)\n"
                 "totals:postgres \"bi\"\n"
                 "test(\"mirrors the totals\", function(t)\n"

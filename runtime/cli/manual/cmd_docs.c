@@ -96,10 +96,11 @@ const struct command command_docs = {
     .name = "docs",
     .arguments = "[TERM...]",
     .summary = "explain a term, operator, setting or error; print a guide",
-    .details = "Without TERM, lists the pages in their reading order. TERM is a page, a term of the "
-               "glossary or its name in Kafka or Flink, an operator, a setting, an error class, or "
-               "a command's option without its dashes. Anything else is searched for, in headings "
-               "first. All of the text is embedded in the binary.",
+    .details =
+        "Without TERM, lists the pages in their reading order. TERM is a page, a term of the "
+        "glossary or its name in Kafka or Flink, an operator, a setting, an error class, or "
+        "a command's option without its dashes. Anything else is searched for, in headings "
+        "first. All of the text is embedded in the binary.",
     .examples = "  leat docs window\n"
                 "  leat docs watermark\n"
                 "  leat docs consumer group\n"

@@ -193,7 +193,7 @@ def term_keys(cell: str) -> Iterator[str]:
 
 
 def glossary(docs: Path, terms: str, targets: dict[str, Piece]) -> Iterator[Piece]:
-    """Yields the entries of the glossary, and then those of the search terms, once for each name."""
+    """Yields the entries of the glossary, and then the search terms, once for each name."""
     def entry(term: str, meaning: str, link: str) -> str:
         where = place(target_of(link, targets, f"term {term}"))
         return as_text(Block("row", f"{plain(meaning)}\nSee {where}.", term))
@@ -224,6 +224,7 @@ def pieces(docs: Path, aliases: str, terms: str) -> Iterator[Piece]:
 
 
 if __name__ == "__main__":
-    everything = pieces(Path(sys.argv[1]), *(Path(name).read_text("utf-8") for name in sys.argv[2:4]))
+    lists = (Path(name).read_text(encoding="utf-8") for name in sys.argv[2:4])
+    everything = pieces(Path(sys.argv[1]), *lists)
     fields = "".join(field + "\0" for piece in everything for field in piece)
     Path(sys.argv[4]).write_bytes(gzip.compress(fields.encode(), mtime=0))

@@ -412,7 +412,9 @@ const struct command command_verify = {
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
                 {"--records", 0, NULL, "also decompress every batch and decode its records"},
                 {"--no-mirrors", 0, NULL, "do not compare the mirrors in PostgreSQL"},
-                {"--require-mirrors", 0, NULL, "also fail if a mirror differs or was not compared"},
+                {"--require-mirrors", 0, NULL,
+                 "also fail if a mirror differs or was not compared; on a standby or follower, "
+                 "ask the job's owner to compare"},
                 {"--accept-metadata", 0, NULL,
                  "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,

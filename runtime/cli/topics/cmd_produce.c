@@ -605,7 +605,7 @@ const struct command command_produce = {
          {"--with-header", 0, "NAME=TEXT", "give every record this header; repeatable"},
          {"--time", 0, "TIME", "give every record this timestamp: 2026-01-01T12:00Z, -1h"},
          {"--again", 0, "POSITION",
-          "send a copy of the topic's record at PARTITION@OFFSET; repeatable"},
+          "send a copy of the record at PARTITION@OFFSET to its partition; repeatable"},
          {"--delete", 0, "KEY", "send a tombstone for this key; repeatable"},
          {"--schema", 0, "SUBJECT[@N]", "encode values with this schema, or its version N"},
          {"--key-schema", 0, "SUBJECT[@N]", "encode keys with this schema"},

@@ -22,6 +22,10 @@
 //
 // After a restart the job finds its computed topics in the relay's marks and, on the embedded
 // broker, by its producer id. So a restored database is compared with all of them.
+//
+// The corrections of a reload must fit into what max_topics has left, but their topics count only
+// once a later record goes there. `leat replay` does not know the topics that the job does not
+// write, so it reports a record whose route collided with one of them as a difference.
 #ifndef LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 #define LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 

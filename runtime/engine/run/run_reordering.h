@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reports records that took effect out of order, where neither the plan nor a lock could prevent it
-// (law 5 in docs/jobs/laws.md). Operators call run_reordered of operator.h.
+// (law 5 in docs/jobs/guarantees.md). Operators call run_reordered of operator.h.
 #ifndef LEAT_ENGINE_RUN_RUN_REORDERING_H
 #define LEAT_ENGINE_RUN_RUN_REORDERING_H
 

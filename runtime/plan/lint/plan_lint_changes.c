@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Warnings about streams from changes() that are treated as rows (law 4 in docs/jobs/laws.md).
+// Warnings about streams from changes() that are treated as rows (law 4 in
+// docs/jobs/guarantees.md).
 //
 // Such a stream consists of events, so no operator retracts what an earlier change has led to. A
 // forward pass over the nodes' declared effects finds what can leave a stale row in a table, a

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Warnings about deadlines that may fire although a record has cancelled them in time, or whose
-// effect depends on how processing time and event time interleave (law 5 in docs/jobs/laws.md).
+// effect depends on how processing time and event time interleave (law 5 in
+// docs/jobs/guarantees.md).
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Warnings about deletions that do not delete (law 4 in docs/jobs/laws.md).
+// Warnings about deletions that do not delete (law 4 in docs/jobs/guarantees.md).
 //
 // A forward pass follows the deletions of each changelog and changes() to where they become a row,
 // where a function fails for them or leaves its own copy of the row, and where the rows of a

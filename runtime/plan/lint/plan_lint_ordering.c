@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Warnings about plans whose result depends on arrival order (law 2 in docs/jobs/laws.md).
+// Warnings about plans whose result depends on arrival order (law 2 in docs/jobs/guarantees.md).
 //
 // A driver is a node that decides when records run: a source, or an operator that buffers records
 // until a watermark. The order of one driver's records is the same at any speed. The records of two

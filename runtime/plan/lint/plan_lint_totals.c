@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Warnings about aggregates that publish results which never existed (law 4 in docs/jobs/laws.md).
+// Warnings about aggregates that publish results which never existed (law 4 in
+// docs/jobs/guarantees.md).
 //
 // An aggregate applies all that one row of a changelog leads to before it emits a change. But
 // changelog() emits each row on its own, so if one record changes several rows of a group, the

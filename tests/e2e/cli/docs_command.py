@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat docs`: pages and their old names, the glossary, the search and the man pages."""
+import os
 import re
 import shutil
 import subprocess
@@ -17,54 +18,57 @@ DOCS = ROOT / "docs"
 # For each current page, the names of the version 0.2.0 pages that must redirect to it.
 MOVED = {
     "README": "README",
-    "broker/compatibility": "clients kafka",
     "broker/groups": "groups",
-    "broker/limits": "limits",
-    "broker/settings": "settings",
     "broker/topics": "compaction topics",
     "broker/transactions": "transactions",
     "connect/cdc": "capture",
-    "connect/external-kafka": "external",
-    "connect/external-kafka-reference": "external-publishing external-reading external-troubles",
-    "connect/external-security": "external-security",
+    "connect/external-kafka": "external external-security",
     "connect/outbox": "outbox",
     "connect/postgres": "postgres",
-    "connect/postgres-troubleshooting": "postgres-troubles",
     "connect/produce-consume": "encoded-records files",
     "develop/benchmarks": "measured",
-    "develop/checker": "checker",
+    "develop/campaigns": "checker",
     "develop/contributing": "contributing",
     "develop/testing": "measured-life",
+    "jobs/applications": "ask-from",
     "jobs/changelogs": "changelogs",
     "jobs/changing": "rebuilds upgrades",
-    "jobs/numbered-versions": "carry",
     "jobs/dead-letters": "dead-letters night-shift",
     "jobs/debugging": "no-effect past",
-    "jobs/decimals": "decimals",
-    "jobs/joins": "history joins",
+    "jobs/fault-injection": "torture",
+    "jobs/guarantees": "laws",
+    "jobs/joins": "joins",
     "jobs/language": "language",
-    "jobs/laws": "laws",
     "jobs/live-queries": "live-queries",
-    "jobs/moved-fields": "moved-fields",
     "jobs/queries": "queries",
-    "jobs/testing": "testing torture",
+    "jobs/testing": "testing",
     "jobs/time": "time",
     "jobs/tuning": "tuning",
     "operate/backup": "backup",
     "operate/cli": "terminal",
     "operate/console": "console",
     "operate/console-help": "console-help",
-    "operate/http": "ask-from http",
     "operate/monitoring": "monitoring",
     "operate/repair": "damage",
-    "operate/security": "security",
     "operate/server": "server",
-    "schemas/avro": "avro",
-    "schemas/evolution": "json-schema-changes schema-changes",
-    "schemas/json-schema": "json-schema",
-    "schemas/registry": "registry-external registry schema-command",
+    "problems/cluster-unreachable": "external-troubles",
+    "reference/broker-settings": "settings",
+    "reference/limits": "limits",
+    "rules/avro": "avro",
+    "rules/external-kafka": "external-publishing external-reading",
+    "rules/http": "http",
+    "rules/joins": "history",
+    "rules/json-schema": "json-schema json-schema-changes",
+    "rules/kafka": "clients kafka",
+    "rules/numbered-versions": "carry",
+    "rules/postgres-sources": "postgres-troubles",
+    "rules/schema-compatibility": "schema-changes",
+    "rules/sql-types": "decimals",
+    "rules/values": "moved-fields",
+    "schemas/registry": "registry registry-external schema-command",
     "schemas/schemas": "schemas",
     "schemas/subjects": "subjects validation",
+    "security/quickstart": "security",
     "start/coming-from": "from-debezium from-kafka-streams from-ksqldb",
     "start/first-job": "first-job",
     "start/install": "install",
@@ -112,12 +116,17 @@ class Pages(unittest.TestCase):
                 self.assertRegex(docs(name), re.escape(title_of(f"{directory}/{name}"))
                                  + f"|See also `leat docs {directory}/{name}.md`")
 
-    def test_the_list_has_every_page_under_its_directory(self):
-        listed, directory = [], ""
-        for heading, name in re.findall(r"(?m)^(?:(\w+/)$|  (\S+))", docs()):
-            directory = heading or directory
-            listed += [directory + name] if name else []
+    def test_every_page_and_term_of_0_3_0_has_an_entry(self):
+        names = (ROOT / "tests/e2e/cli/docs_names_0.3.0.txt").read_text().splitlines()[1:]
+        self.assertGreater(len(names), 500)
+        self.assertIn("No entry is named", docs("idle partition"))
+        self.assertEqual([name for name in names if docs(name).startswith("No entry is named")], [])
+
+    def test_the_list_has_every_page_and_begins_with_the_core_path(self):
+        listed = re.findall(r"(?m)^  (\S+)", docs())
         self.assertCountEqual(listed, [str(p.relative_to(DOCS))[:-3] for p in DOCS.rglob("*.md")])
+        self.assertEqual(listed[:5], ["start/install", "start/tour", "start/first-job",
+                                      "start/concepts", "jobs/language"])
         for page in listed:
             self.assertIn(title_of(page), docs(page))
 
@@ -140,7 +149,7 @@ class Pages(unittest.TestCase):
         for link in ("jobs/nothing", "jobs/time#nothing"):
             (folder / "aliases").write_text(f"old jobs/time {link}\n")
             done = subprocess.run([sys.executable, ROOT / "runtime/cli/manual/typeset.py", DOCS,
-                                   folder / "aliases", folder / "out"],
+                                   folder / "aliases", os.devnull, folder / "out"],
                                   capture_output=True, text=True)
             self.assertEqual((done.returncode, done.stderr),
                              (1, f"alias old: docs/ has no page or section {link}\n"))
@@ -163,15 +172,17 @@ class Terms(unittest.TestCase):
                             ("tombstone", "jobs/changelogs.md"), ("upsert", "jobs/changelogs.md"),
                             ("CDC", "connect/cdc.md"), ("KTable", "jobs/changelogs.md"),
                             ("ktable", "jobs/changelogs.md"),
-                            ("backpressure", "develop/internals.md"),
+                            ("backpressure", "develop/design.md"),
                             ("dlq", "jobs/dead-letters.md"),
                             ("filter", 'reference/words.md`, section "where"'),
-                            ("exactly-once", "jobs/laws.md"), ("Exactly Once", "jobs/laws.md"),
+                            ("exactly-once", "jobs/guarantees.md"),
+                            ("Exactly Once", "jobs/guarantees.md"),
                             ("allowed lateness", 'jobs/time.md`, section "Late records"'),
                             ("allowedLateness", 'jobs/time.md`, section "Late records"'),
                             ("forBoundedOutOfOrderness", "jobs/time.md"),
                             ("watermark strategy", "jobs/time.md"),
-                            ("GlobalKTable", "jobs/joins.md"), ("reason code", "operate/server.md"),
+                            ("GlobalKTable", "jobs/joins.md"),
+                            ("reason code", "reference/states.md"),
                             ("change data capture", "connect/cdc.md")):
             with self.subTest(term):
                 first = " ".join(docs(term).split()).partition("See `leat docs ")[2]
@@ -179,14 +190,25 @@ class Terms(unittest.TestCase):
 
     def test_every_row_of_the_glossary_is_an_entry(self):
         table = (DOCS / "glossary.md").read_text().split("\n## ")[0]
-        for term in re.findall(r"(?m)^\| (.*?) \|", table)[2:]:
+        terms = re.findall(r"(?m)^\| \[(.*?)\]", table)
+        self.assertEqual(len(terms), table.count("\n| ") - 2)
+        for term in terms:
             self.assertIn(f"  {term.replace('`', '')}\n", docs(re.split("[,(]", term)[0].upper()))
 
     def test_every_reason_code_is_an_entry(self):
         codes = re.findall(r'\] = "(.+)"', (ROOT / "runtime/engine/job_stall_reason.c").read_text())
         self.assertIn("parked-limit", codes)
         for code in codes:
-            self.assertIn(f"In `leat docs operate/server.md`:\n  {code}\n", docs(code))
+            self.assertIn(f"In `leat docs reference/states.md`:\n  {code}\n", docs(code))
+
+    def test_the_reference_has_exactly_the_verdicts_and_outcomes_of_the_code(self):
+        page = (DOCS / "reference/states.md").read_text()
+        for title, source, pattern in (
+                ("Verdicts", "diagnose_record_effect.c", r'found\(\s*ev,\s*"([a-z-]+)"'),
+                ("Outcomes", "dlq/bulk_retry_edit_skip.c", r'\[DLQ_\w+\] = "(\w+)"')):
+            section = page.split(f"## {title}")[1].split("\n## ")[0]
+            self.assertEqual(set(re.findall(r"(?m)^\| `(.+?)`", section)),
+                             set(re.findall(pattern, (ROOT / "runtime/jobs" / source).read_text())))
 
     def test_several_words_need_no_quotes(self):
         self.assertEqual(docs("consumer", "group"), docs("consumer group"))

@@ -17,11 +17,11 @@ directory with a space in its name. Each page is run from top to bottom in one s
 network namespace and in a directory that contains only a copy of the examples:
 
     ```sh                    commands, which must succeed; a server stays in the background until
-                             the next one, or until `stop_server`
+                             the next one, or until the line `kill %1; wait`
     ```text                  directly after commands: their expected output; … matches anything
     ```lua                   is saved if it begins with `-- NAME.lua`; a job must pass `leat check`
-    <!-- given: COMMAND -->  hidden setup; `await COMMAND` repeats a command until it succeeds,
-                             and `start_postgres` starts a database at $SHOP
+    <!-- given: COMMAND -->  a hidden step, which is one of two: `await COMMAND` repeats a command
+                             until it succeeds, and `start_postgres` starts a database at $SHOP
     ```console               is not run: it needs root, user input or another machine
 """
 import argparse
@@ -51,7 +51,10 @@ RELEASE_WORDS_MAX = 800
 CORE_WORDS_MAX = 16000
 CODE_OR_LINK = re.compile(r"```.*?```|`[^`\n]*`|\[[^]]*\]\([^)]*\)", re.S)
 ADVANCED = re.compile(r"\b(?:shard|replicat|edition|cluster)\w*", re.I)
-OLDER = re.compile(r"\b(?:0\.[123]\.0(?!\.)|(?:leat|release) 0\.[123]|editions?\s+(?:= )?[234])\b", re.I)
+OLDER = re.compile(r"\b(?:0\.[123]\.0(?!\.\d)|(?:leat|release) 0\.[123]|editions?\s+(?:= )?[234])\b",
+                   re.I)
+# Some codes are reported only for an older edition, and benchmarks name the release they measure.
+MAY_NAME_OLDER = ("docs/older-releases.md", "docs/diagnostics/", "docs/develop/")
 GENERATED = "<!-- Written by `make docs`"
 PART = re.compile(r"^<!-- given: (?P<given>.*?) -->$|^```(?P<kind>\w*)\n(?P<text>.*?)^```\n"
                   r"(?:\n```text\n(?P<shown>.*?)^```$)?", re.M | re.S)
@@ -85,7 +88,8 @@ def script_of(page: Path) -> tuple[str, list[str]]:
         is_job = re.search(r'^job "', text, re.M) and page.parent.name not in ("reference",
                                                                                "mistakes")
         if part["given"] or part["kind"] == "sh":
-            script += SERVER.sub(r"start_server \1", part["given"] or text)
+            commands = re.sub(r"(?m)^kill %1; wait$", "stop_server", part["given"] or text)
+            script += SERVER.sub(r"start_server \1", commands)
         elif part["kind"] == "lua" and (named or is_job):
             file = named[1] if named else "$HOME/job.lua"
             script += f'mkdir -p "$(dirname {file})"; cat >{file} <<"END"\n{text}END\n'
@@ -176,7 +180,7 @@ def word_counts() -> dict[str, int]:
 
 
 def outline_failures(pages: dict[str, str]) -> list[str]:
-    """Checks that the core path can be read by itself, and that one page has the older releases."""
+    """Checks that the core path stands alone, no step is hidden, and one page has the history."""
     core, failures = core_path(pages["docs/README.md"]), []
     if (words := sum(len(pages[name].split()) for name in core)) > CORE_WORDS_MAX:
         failures.append(f"the core path has {words} words, and a fixed limit of {CORE_WORDS_MAX}")
@@ -186,9 +190,11 @@ def outline_failures(pages: dict[str, str]) -> list[str]:
             failures.append(f"{name} must end with `Next: [TITLE]({link}).`")
     failures += [f"{name} is on the core path, and may mention '{word}' only in a link"
                  for name in core for word in ADVANCED.findall(CODE_OR_LINK.sub("", pages[name]))]
+    failures += [f"{name} hides a step from the reader: {step}" for name, text in pages.items()
+                 for step in re.findall(r"<!-- given: (?!await |start_postgres -->)(.*)", text)]
     return failures + [f"{name} mentions '{words}': move that to docs/older-releases.md"
                        for name, text in pages.items() if name.startswith(("docs/", "examples/"))
-                       and not name.startswith(("docs/older-releases", "docs/develop/"))
+                       and not name.startswith(MAY_NAME_OLDER)
                        for words in OLDER.findall(text)]
 
 
@@ -204,7 +210,7 @@ class Outline(unittest.TestCase):
         self.assertEqual(outline_failures(good), [])
         for name, text in (("a", "Next: [C](c.md).\n"), ("b", "With shards."),
                            ("b", "word " * CORE_WORDS_MAX), ("c", "Since 0.3.0."),
-                           ("c", "In edition 4.")):
+                           ("c", "In edition 4."), ("c", "<!-- given: touch file -->")):
             self.assertEqual(len(outline_failures({**good, f"docs/{name}.md": text})), 1, text)
 
 
@@ -282,7 +288,7 @@ class Manual(unittest.TestCase):
     def test_each_page_is_listed(self) -> None:
         index = (ROOT / "docs/README.md").read_text()
         for page in ROOT.glob("docs/**/[a-z]*.md"):
-            if page.parent.name in ("problems", "reference"):
+            if page.parent.name in ("diagnostics", "problems", "reference"):
                 continue
             path = page.relative_to(ROOT / "docs").as_posix()
             with self.subTest(path):
