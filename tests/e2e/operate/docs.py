@@ -51,8 +51,8 @@ RELEASE_WORDS_MAX = 800
 CORE_WORDS_MAX = 16000
 CODE_OR_LINK = re.compile(r"```.*?```|`[^`\n]*`|\[[^]]*\]\([^)]*\)", re.S)
 ADVANCED = re.compile(r"\b(?:shard|replicat|edition|cluster)\w*", re.I)
-OLDER = re.compile(r"\b(?:0\.[123]\.0(?!\.\d)|(?:leat|release) 0\.[123]|editions?\s+(?:= )?[234])\b",
-                   re.I)
+OLDER = re.compile(r"\b(?:0\.[123]\.0(?!\.\d)|(?:leat|release) 0\.[123]"
+                   r"|editions?\s+(?:= )?[234])\b", re.I)
 # Some codes are reported only for an older edition, and benchmarks name the release they measure.
 MAY_NAME_OLDER = ("docs/older-releases.md", "docs/diagnostics/", "docs/develop/")
 GENERATED = "<!-- Written by `make docs`"
