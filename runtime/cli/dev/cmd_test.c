@@ -265,6 +265,7 @@ const struct command command_test = {
         "if there are more than 200 orders, a sample is run\n"
         "  pace    the job reads the input live, or as a backlog from any record on\n"
         "  retry   each record in turn fails, is parked, and is retried after the last record\n"
+        "  response  an HTTP sink's responses arrive in reverse order, and each in turn is lost\n"
         "Tables, published records, parked records and counters must be the same at each assertion "
         "and at the end of the test. Published records are compared in order. In an `order` "
         "variation they are compared per key, and reals may differ by rounding. Downstream of "

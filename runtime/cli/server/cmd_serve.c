@@ -430,10 +430,9 @@ const struct command command_run = {
     .arguments = "JOB.lua...",
     .summary = "run jobs with a live view, for development",
     .details =
-        "When a job file is saved, the job switches to the new version after its current step, if "
-        "the change can be applied in place (see `leat plan`). Otherwise the old version "
-        "continues, and the reason is shown. With --json each line of output is a JSON object, and "
-        "there is no live view.\n\n"
+        "When a job file is saved, it is deployed as by `leat reload`. If that cannot be done, or "
+        "needs your approval, the old code continues, and the reason is shown. With --json each "
+        "line of output is a JSON object, and there is no live view.\n\n"
         "Unlike `leat serve`, it creates topics on first use, stops on SIGHUP, and starts a "
         "consumer group at once instead of waiting 3 s for more members.\n\n"
         "With --exec the server uses free ports and a temporary directory, which are passed to the "
