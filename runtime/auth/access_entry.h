@@ -13,6 +13,9 @@
 //   "C" id                                                  a console session (shared_session.h)
 //
 // Each constant takes one byte.
+//
+// A server refuses to start if a stored entry is damaged: skipping it could drop an ACL that
+// denies.
 #ifndef LEAT_AUTH_ACCESS_ENTRY_H
 #define LEAT_AUTH_ACCESS_ENTRY_H
 

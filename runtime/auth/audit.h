@@ -5,6 +5,11 @@
 // audit_record may be called from any thread. It copies the event into a bounded queue
 // (audit_queue.h), and never waits for I/O. A server without authentication has no audit trail:
 // the pointer is NULL, and audit_record does nothing.
+//
+// A list that merely leaves out hidden items is no denial. The record of a job's start stands for
+// the topics and schemas that the job creates. A change of users or ACLs whose outcome is unknown
+// has the note "not confirmed". With an external cluster, a record is a log line of at most 1 KiB,
+// at the level info for a change and otherwise a warning.
 #ifndef LEAT_AUTH_AUDIT_H
 #define LEAT_AUTH_AUDIT_H
 

@@ -23,6 +23,10 @@
 //
 //   version 1   state 1   kind 1   expiry 8   latest expiry 8   hash 32   stamp 32   token 64
 //   principal
+//
+// Logging out needs a majority, and otherwise fails with 503. A login is not shared, and is valid
+// only on its node, if the cluster has no majority at the time, if it used a client certificate, or
+// if its user or token has 4 sessions and has logged in within the last second.
 #ifndef LEAT_AUTH_SHARED_SESSION_H
 #define LEAT_AUTH_SHARED_SESSION_H
 

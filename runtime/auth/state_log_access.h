@@ -9,6 +9,9 @@
 //   - a grant for a prefix that covers only state logs, unless an input is denied.
 //
 // authorizer.c applies this to every verdict, and implements these functions. Threads: any.
+//
+// While a node has not loaded a job, its inputs are unknown. A user's prefix or wildcard then
+// applies to the job's state log only together with Alter on the cluster.
 #ifndef LEAT_AUTH_STATE_LOG_ACCESS_H
 #define LEAT_AUTH_STATE_LOG_ACCESS_H
 

@@ -13,6 +13,11 @@
 //
 // As in KIP-219, a request over the quota is served immediately. The response carries the throttle
 // time, and the connection is muted for that long in case the client ignores it.
+//
+// Kafka returns an empty response to a fetch that exceeds the rate. leat returns up to 1 second's
+// quota, and no records if the client is over its quota already and this connection is not yet
+// muted. Quotas by ip, request_percentage, controller_mutation_rate and connection_creation_rate
+// get INVALID_REQUEST.
 #ifndef LEAT_BROKER_QUOTAS_H
 #define LEAT_BROKER_QUOTAS_H
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A parser of the Authorization header, for the schemes Bearer (RFC 6750) and Basic (RFC 7617).
+//
+// A 401 never asks for Basic, since a browser would then send the password with every request.
 #ifndef LEAT_HTTP_CREDENTIAL_HEADER_H
 #define LEAT_HTTP_CREDENTIAL_HEADER_H
 

@@ -7,6 +7,9 @@
 // Errors do not name a hidden job: if min_position times out at a hidden upstream job, the 504
 // names the queried one, and only the log names both jobs that claim one path. The body of a
 // refused request is not stored, unless the refusal is about a job or topic that only it names.
+//
+// A stream ends within 50 ms after its token, user or permission is removed, and within a second
+// after its credential expires or is revoked.
 #ifndef LEAT_HTTP_PERMISSION_H
 #define LEAT_HTTP_PERMISSION_H
 

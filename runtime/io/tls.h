@@ -4,6 +4,10 @@
 // certificates must come from. An identity is reloaded from its files while connections use it: a
 // new connection takes the current version, and keeps that version until it closes. Any thread may
 // call these functions. Connections are in tls_session.h.
+//
+// There is no renegotiation. A session ticket is valid for 6 hours, or until the server restarts or
+// the identity's files change. tls_credentials.c has the ciphers and curves, in order of
+// preference.
 #ifndef LEAT_IO_TLS_H
 #define LEAT_IO_TLS_H
 

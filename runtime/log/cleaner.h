@@ -12,6 +12,8 @@
 // log.cleaner.backoff.ms. After an I/O error in a swap, the partition accepts no more records.
 //
 // Only one thread at a time cleans a partition. Others may append, read and delete meanwhile.
+//
+// After a crash, each segment is either unchanged or fully cleaned.
 #ifndef LEAT_LOG_CLEANER_H
 #define LEAT_LOG_CLEANER_H
 

@@ -28,11 +28,12 @@ ITEMS = {
 }
 # What the handlers do beyond their rules.
 REMARKS = {
-    "Produce": "With `acks=0`, a refusal closes the connection.",
+    "Produce": "A producer without a transactional id needs only the latter. With `acks=0`, a "
+               "refusal closes the connection.",
     "Fetch": "A fetch with a replica id needs ClusterAction on the cluster.",
     "Metadata": "Creating a topic also needs Create on it or on the cluster.",
     "CreateTopics": "Seeing its settings needs DescribeConfigs.",
-    "InitProducerId": "Without one, it needs Write on any topic or IdempotentWrite on the cluster.",
+    "InitProducerId": "Without such an id, Write on any topic or IdempotentWrite on the cluster.",
     "AddPartitionsToTxn": "If one topic is refused, the others get error 55.",
     "ListGroups": "Other groups are omitted.",
     "ListTransactions": "Other transactions are omitted.",
@@ -48,9 +49,10 @@ def default_of(setting: Entry) -> str:
 
 def settings(tables: Tables) -> Iterator[str]:
     topics = tables["topic_settings"]
-    yield ("Settings have the same names as in Kafka, and a change takes effect without a restart. "
-           "leat rejects unknown names, and values that it would not honour. Use `leat topics "
-           "set`, Kafka's `kafka-configs.sh`, or `leat.lua`:")
+    yield ("Settings have the same names as in Kafka. leat adds the broker settings `max.groups`, "
+           "`log.retention.min.free.bytes` and `log.scrub.*`. It rejects unknown names, and values "
+           "that it would not honour. A change with `leat topics set` or Kafka's "
+           "`kafka-configs.sh` takes effect at once, and a change in `leat.lua` at the next start:")
     yield code('return {\n  broker = { ["log.retention.hours"] = 24 },\n'
                '  topics = { orders = { config = { ["compression.type"] = "zstd" } } },\n}')
     yield ("[The rules of the broker](../rules/kafka.md#settings) say which value applies if there "

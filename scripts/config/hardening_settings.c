@@ -162,7 +162,8 @@ static const struct server_setting rows[] = {
               .example = "user = \"leat\""}},
     {read_landlock, offsetof(struct settings, landlock),
      .term = {"landlock", "boolean|table",
-              .about = "Limits the server to the files that it needs, with Linux's Landlock.",
+              .about = "Limits the server to the files that it needs, with Linux's Landlock. "
+                       "`process.landlock` in `/v1/status` says whether that has worked.",
               .example = "landlock = true"}},
     {read_paths, offsetof(struct settings_landlock, read),
      .term = {"landlock.read", "string[]",

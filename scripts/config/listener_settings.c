@@ -386,7 +386,9 @@ static const struct server_setting rows[] = {
     {read_tls, IN(tls),
      .term = {"tls", "table",
               .about = "The certificate of the listeners that use TLS. A path `credential:NAME` "
-                       "is a file that systemd passes with `LoadCredential=`.",
+                       "is a file that systemd passes with `LoadCredential=`. Such a path works "
+                       "for every file in `tls`, `auth`, `nodes`, `registry` and `kafka.client`. A "
+                       "command finds the file only if `CREDENTIALS_DIRECTORY` is set.",
               .example = "tls = { cert = \"tls/server.pem\", key = \"tls/server.key\" }"}},
     {settings_read_path, IN_TLS(cert),
      .term = {"tls.cert", "string",
@@ -412,7 +414,8 @@ static const struct server_setting rows[] = {
     {read_names, IN_TLS(common_name),
      .term = {"tls.names", "string",
               .about = "The user name of a client certificate: its `\"subject\"`, the default, or "
-                       "only its common name, `\"cn\"`.",
+                       "only its common name, `\"cn\"`. With `\"cn\"`, the subject must have "
+                       "exactly one common name, which is not `leat`, `ANONYMOUS` or `*`.",
               .example = "tls = { cert = \"s.pem\", key = \"s.key\", clients = \"ca.pem\", "
                          "names = \"cn\" }"}},
     {read_auth, IN(auth),
@@ -430,8 +433,10 @@ static const struct server_setting rows[] = {
           .example = "auth = { by = { \"scram\" } }"}},
     {read_session, IN_AUTH(session_ms),
      .term = {"auth.session", "string",
-              .about = "The time after which a Kafka client must log in again. The default is no "
-                       "limit.",
+              .about = "The time after which a Kafka client must log in again (KIP-368). The "
+                       "default is no limit. A client that cannot, such as librdkafka 2.0, is "
+                       "disconnected at its next request, and reconnects. Logins by certificate "
+                       "and those of local commands do not expire.",
               .example = "auth = { session = \"1h\" }"}},
     {settings_read_path, IN_AUTH(tokens),
      .term = {"auth.tokens", "string",

@@ -18,7 +18,8 @@
 // Metadata names leader -1 with error 5, FindCoordinator gets 15, and InitProducerId without a
 // transactional id is served from the node's reserved ids.
 //
-// A follower relays a local command's requests for partitions and coordinators to the leader.
+// A follower relays a local command's requests for partitions and coordinators to the leader. They
+// go over the peer port, so the admin token never leaves its node.
 //
 // A request is held only shortly after a change of the role, and is dispatched again when the role
 // or the metadata has changed. An API that is not listed here needs a coordinator, so a new handler

@@ -20,6 +20,9 @@
 // successful write go to disk in one batch, one write at a time. A response is held back until all
 // earlier changes are on disk, so a member never sees state that a restart would lose. A failed
 // write needs no rollback, because the next write includes the same records.
+//
+// The assignor `range` shifts its ranges when members join or leave. After a static member has
+// crashed, its successor gets UNRELEASED_INSTANCE_ID until the session has expired.
 #ifndef LEAT_BROKER_CONSUMER_GROUP_H
 #define LEAT_BROKER_CONSUMER_GROUP_H
 

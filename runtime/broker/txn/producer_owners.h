@@ -8,6 +8,10 @@
 // principal that requests many ids displaces its own. The table is not persisted: a forgotten id,
 // like any id after a restart, belongs to the next principal that uses it. In a cluster, that also
 // applies to the ids that followers give out or have reserved.
+//
+// A batch with another's id, or with one that was never given out, gets error 31. The id of a
+// transactional producer moves to any principal that may write its transactional id. The ids of
+// jobs are refused to every client, with error 49.
 #ifndef LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 #define LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 

@@ -16,6 +16,14 @@
 //
 // The state that follows the markers (COMMITTED or ABORTED) is written without waiting for the
 // sync. If a crash loses it, all later states are lost too, and the markers are written again.
+//
+// A timeout is noticed within a second, and failed markers are retried every second. After a
+// timeout or an administrator's abort, the producer may request a new epoch; librdkafka treats both
+// as fatal, and Java 4 the latter. A producer whose id another has taken is fenced for good. An
+// abort covers the whole transaction, even if Kafka's tool names one partition.
+//
+// If a topic is recreated during a transaction, a KIP-890 producer that continues in the same
+// partition gets OUT_OF_ORDER_SEQUENCE_NUMBER. Other producers get no error, as in Kafka.
 #ifndef LEAT_BROKER_TXN_TXN_COORDINATOR_H
 #define LEAT_BROKER_TXN_TXN_COORDINATOR_H
 

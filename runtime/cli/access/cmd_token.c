@@ -57,7 +57,8 @@ const struct command command_token = {
         "token once; only its hash is stored. A PATTERN is the name of a job or topic, a prefix "
         "followed by *, or *; the options with one can be repeated.\n"
         "rotate prints a new secret for a token, whose name, permissions and idempotency keys "
-        "stay. The previous secret works until the overlap ends, or until end-overlap.\n"
+        "stay. The previous secret works until the overlap ends, or until end-overlap, but never "
+        "beyond its expiry. A token has at most two secrets.\n"
         "If no server is running, the command changes the data directory itself. A server on an "
         "external Kafka cluster reads its tokens from the file that auth.tokens in leat.lua names: "
         "give that file with --file.",

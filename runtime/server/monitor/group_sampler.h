@@ -10,6 +10,8 @@
 #include "runtime/broker/broker.h"
 #include "runtime/server/monitor/server_snapshot.h"
 
+// Limit GROUPS_PER_SAMPLE (Operation, count): Consumer groups whose lag the status reads every 5
+// seconds. With more groups, their lag is refreshed less often.
 enum { GROUPS_PER_SAMPLE = 10000 };
 
 // One pass over all groups, in the order of their ids. A zeroed pass has not begun.

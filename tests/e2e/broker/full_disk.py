@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""A disk without space: errors and waiting while it is full, and no restart when it is not."""
+"""A disk without space: errors and waiting while it is full, and no restart when it is not.
+
+While it is full, `leat produce` and `leat switch` exit with code 1, and a new idempotent producer
+may get COORDINATOR_LOAD_IN_PROGRESS, because its id cannot be stored.
+"""
 import contextlib
 import os
 import random

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Revocation covers whole chains, and ACLs match a subject in leat's spelling and in Kafka's."""
+"""Revocation covers whole chains, and ACLs match a subject in leat's spelling and in Kafka's.
+
+Kafka on Java 17 writes STREET for street, escapes = and # in a value, and gives all attributes but
+CN, L, ST, O, OU, C, STREET, DC and UID as an OID with a hexadecimal value.
+"""
 
 import signal
 import sys

@@ -2,6 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an end user with a JWT may do: `allow` and `claims` on queries and commands.
 
+A closed route gives 403, or 405 for a wrong method. A claim without `?` is required even for an
+optional parameter. A `merge` cannot be limited with `shard` or `partial`.
+
 The walk takes the routes from /openapi.json, so a new route is tried without a change here.
 """
 

@@ -1,6 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests what HTTP callers see and do: filtering, sessions, streams, passwords and audit records."""
+"""Tests what HTTP callers see and do: filtering, sessions, streams, passwords and audit records.
+
+Event streams, /openapi.json and "did you mean" hints are filtered too. A job that has failed to
+load is listed under its file's name, so a token sees a job whose name contains / or ends in .lua
+only through the pattern *.
+"""
 
 import contextlib
 import json

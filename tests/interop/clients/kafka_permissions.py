@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares leat's permission checks with those of Apache Kafka and its StandardAuthorizer.
 
-    kafka_permissions.py           queries leat; differences must be listed in
-                                   docs/rules/permissions.md
+    kafka_permissions.py           queries leat; differences must be listed in README.md
     kafka_permissions.py --accept  saves leat's differences, after that list was updated
     kafka_permissions.py --record  queries a real Kafka and records its responses again
     kafka_permissions.py --live    compares with a real Kafka instead of the recorded responses
@@ -29,7 +28,7 @@ from tests.support.server import ROOT, until
 
 KAFKA_FILE = ROOT / "tests/interop/clients/answers/permissions_kafka.txt"
 LEAT_FILE = ROOT / "tests/interop/clients/answers/permissions_leat.txt"
-DOCS = ROOT / "docs/rules/permissions.md"
+DOCS = ROOT / "tests/interop/clients/README.md"
 PRINCIPALS = [q.SUPER, *q.USERS]
 TRANSIENT = {14, 15, 16, 51}  # a coordinator is loading, or busy with the previous request
 NAMES = {"name", "topic", "topic_name", "group_id", "key", "transactional_id", "resource_name"}
@@ -181,7 +180,7 @@ def load(path):
 
 def documented():
     """Returns the patterns of the requests whose responses may differ."""
-    section = DOCS.read_text().split("## Differences from Kafka\n")[1].split("\n## ")[0]
+    section = DOCS.read_text().split("## Differences in permissions\n")[1].split("\n## ")[0]
     cells = [line.split("|")[-2] for line in section.splitlines() if line.startswith("|")]
     return [pattern for cell in cells for pattern in re.findall(r"`([^`]+)`", cell)]
 
@@ -216,7 +215,7 @@ def main():
     leat = of_leat(PRINCIPALS)
     different = {key: text for key, text in leat.items() if text != kafka.get(key)}
     if "--accept" in sys.argv:
-        save(LEAT_FILE, "Deliberate differences (docs/rules/permissions.md)", different)
+        save(LEAT_FILE, "Deliberate differences (README.md)", different)
     findings = rows(mismatches(kafka, leat)) + undocumented(different)
     if BUILD != "release":
         caught = mismatches(kafka, of_leat(["nobody"], "acl_always_allows"))

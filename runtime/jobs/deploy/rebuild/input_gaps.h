@@ -5,6 +5,26 @@
 // instead. Before the rebuild, the answer is predicted from the inputs. Afterwards it is read from
 // both databases, each of which records where it began to read.
 // It also names the results of any version that lack records of its topics or outboxes.
+//
+// That note (input-incomplete) appears if a job begins or gains a source after records were
+// deleted, or continues after a gap; if its schema has replaced or rounded a value, even without
+// tables; and, for outputs and for state that depends on each change, if a captured table has
+// missed changes. With `carry`, it is kept for copied tables, and added for those computed from the
+// remaining records.
+//
+// It says "may have been deleted" if a version was built or a lost database recomputed after the
+// topic was recreated, or was accepted although the middle of its input was gone. Later versions
+// inherit that. It also says so if an outbox has deleted rows before the job's start or since a
+// restored backup, which has to be inferred:
+//
+// SQLite: the next row number is missing, and the data directory was restored or copied. After the
+// rollback of a file system snapshot, or `cp -r` without birth times, there is only a log warning.
+//
+// PostgreSQL: after a restore, if the slot is ahead of the job, or if a first start finds signs of
+// marked or deleted rows. A job that polls only logs a warning at later starts. Nothing is reported
+// at a first start if the statistics were reset and `seq` has no sequence; nor after such a
+// rollback or copy, if the missed rows were marked and then purged, or if reset statistics happen
+// to match.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_INPUT_GAPS_H
 #define LEAT_JOBS_DEPLOY_REBUILD_INPUT_GAPS_H
 
