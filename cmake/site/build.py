@@ -73,9 +73,12 @@ def copy(file: Path, sources: Path) -> list[Path]:
     return targets
 
 
-def pages_in(pattern: str) -> Navigation:
-    names = (str(page.relative_to(ROOT)) for page in ROOT.glob(pattern))
-    return [*sorted(names, key=lambda name: (not name.endswith("README.md"), name))]
+def pages_in(pattern: str, without: str = "-") -> Navigation:
+    """Lists pages under their titles, which MkDocs would miss after a generated page's notice."""
+    pages = sorted((page for page in ROOT.glob(pattern) if not page.match(without)),
+                   key=lambda page: (page.name != "README.md", page))
+    return [{re.findall(r"(?m)^# (.*)", page.read_text(encoding="utf-8"))[0].replace("`", ""):
+             str(page.relative_to(ROOT))} for page in pages]
 
 
 def sections() -> Iterator[dict[str, str | Navigation]]:
@@ -96,7 +99,8 @@ def write_redirects(site: Path) -> None:
 
 def navigation() -> Navigation:
     return [{"Overview": "README.md"}, {"Contents": "docs/README.md"}, *sections(),
-            {"Reference": pages_in("docs/reference/*.md")},
+            {"Reference": pages_in("docs/reference/*.md", without="leat-*")},
+            {"Commands": pages_in("docs/reference/leat-*.md")},
             {"Diagnostics": pages_in("docs/diagnostics/*.md")},
             {"Problems": pages_in("docs/problems/*.md")},
             {"Examples": pages_in("examples/README.md") + pages_in("examples/*/README.md")},

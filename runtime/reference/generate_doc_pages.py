@@ -200,8 +200,8 @@ def numeric_limits(_: Tables) -> Blocks:
     yield "These values are compiled into leat. A row names the setting if there is one."
     for section in read_limits.SECTIONS:
         yield f"## {section}"
-        yield table(["limit", "of"], ([limit.value, limit.text] for limit in found
-                                      if limit.section == section))
+        yield table(["what", "limit"], ([limit.text, limit.value] for limit in found
+                                        if limit.section == section))
 
 
 def editions(tables: Tables) -> Blocks:

@@ -134,7 +134,7 @@ static void print_text(const struct project_file *files, const char *dir)
         printf("  cd%s\n", buf_cstr(&word));
         buf_deinit(&word);
     }
-    printf("  leat test jobs/*.lua\n  leat run leat.lua\n");
+    printf("  leat test\n  leat run leat.lua\n");
 }
 
 static int init_run(struct args *a)

@@ -75,7 +75,10 @@ static int sum_up(struct session *s)
         return command_failed(s->args, &e);
     if (s->run == 0 && s->broken == 0) {
         fprintf(stderr, "leat test: no test ran%s\n",
-                args_has(s->args, "--only") ? "; is -k correct?" : "");
+                args_has(s->args, "--only") ? "; is -k correct?"
+                : s->args->n_positional > 0
+                    ? "; without arguments, it runs jobs/*.lua and tests/*_test.lua"
+                    : "");
         return EXIT_FAILED;
     }
     return s->failed + s->broken == 0 ? EXIT_OK : EXIT_FAILED;

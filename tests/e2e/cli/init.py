@@ -34,6 +34,21 @@ class Init(unittest.TestCase):
         leat("check", "--strict", "jobs/pageviews.lua", cwd=self.project)
         json.loads(Path(self.project, ".luarc.json").read_text())
 
+    def test_a_job_without_tests_points_to_the_separate_files(self) -> None:
+        leat("init", self.project)
+        Path(self.project, "jobs/plain.lua").write_text('job "plain" { edition = 5 }\n'
+                                                        'from "in" :to "out"')
+        self.assertIn("tests/*_test.lua",
+                      leat("test", "jobs/plain.lua", cwd=self.project, code=1).err)
+
+    def test_git_ignores_the_data_and_the_private_keys(self) -> None:
+        leat("init", self.project)
+        leat("tls", "init", cwd=self.project)
+        ignored = Path(self.project, ".gitignore").read_text().split()
+        self.assertIn("data/", ignored)
+        self.assertEqual({f"{key.parent.name}/" for key in Path(self.project).rglob("*.key")}
+                         - set(ignored), set())
+
     def test_the_printed_cd_can_be_pasted(self) -> None:
         for name in "My Shop", "ann's $hop":
             lines = leat("init", name, cwd=self.folder).out.splitlines()
