@@ -18,6 +18,9 @@
 //             2. everything that no sealed manifest refers to
 //
 // A lock on the repository keeps two commands on one machine from changing it concurrently.
+//
+// A backup of another data directory is refused, so that a server on an empty disk cannot rotate
+// out the good backups.
 #ifndef LEAT_BACKUP_REPOSITORY_H
 #define LEAT_BACKUP_REPOSITORY_H
 

@@ -6,6 +6,8 @@
 // The marker file `clock` has three numbers of milliseconds: the time by the earlier clock, the
 // jump that is in doubt, and what is left of its hold. So a restart neither ends nor renews a hold.
 // The file is advisory: without a valid one, the clock is trusted. Only the main thread uses it.
+//
+// The log gives the length of any stop of two hours or more.
 #ifndef LEAT_SERVER_LAST_KNOWN_TIME_H
 #define LEAT_SERVER_LAST_KNOWN_TIME_H
 

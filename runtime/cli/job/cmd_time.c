@@ -178,7 +178,8 @@ const struct command command_time = {
                "would change. `set-back` returns the job to the server's clock, and rebuilds and "
                "replays repeat it at the same place. Deadlines that were computed from the future "
                "time should move back with it, and those for real dates should not: --move 1h "
-               "moves those that are due within an hour of that time.",
+               "moves those that are due within an hour of that time. The job must be running. The "
+               "command covers all shards, and can be repeated.",
     .examples = "  leat time carts\n"
                 "  leat time set-back carts --move 1h --reason \"the clock was 8 days fast\"",
     .min_positional = 1,

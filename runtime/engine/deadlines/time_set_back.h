@@ -15,6 +15,24 @@
 //   2. Watermarks are lowered after the operators have flushed, and the job then reloads all that
 //      it has in memory. No operator sees its watermark decrease, other than across a restart.
 //   3. A deadline is moved or left alone, but never created or removed.
+//
+// The problem time-ahead appears when the difference exceeds a minute, or the source's `ahead` if
+// its own records carry the time. A set-back can be requested on any node. A shard that cannot read
+// its inputs to their ends within 20 s does not change.
+//
+// A pending deadline up to --move before the job's time moves too, and fires at once, unless it is
+// nearer to the clock than to that time. If it is also within --move of the clock, a correct record
+// may have set it, so --accept is required. A deadline that has already fired does not fire again.
+//
+// Afterwards, new events, ctx.now and ticks follow the clock, and watermarks that were ahead return
+// to it, less the source's `disorder`. Later records of a reopened window replace its row with one
+// that lacks the earlier records. A session or a sliding window starts again. Records that a stream
+// join has dropped, or emitted as unmatched, match no later record. Writes to a history are out of
+// order until the clock reaches the misdated version. What a misdated record has written expires
+// that much later.
+//
+// A job that loses its database takes the future time from its events again, and needs another
+// set-back.
 #ifndef LEAT_ENGINE_DEADLINES_TIME_SET_BACK_H
 #define LEAT_ENGINE_DEADLINES_TIME_SET_BACK_H
 

@@ -24,6 +24,10 @@
 //
 // Skipping a number of records would not be enough: the second run may merge partitions in another
 // order, and new input may be interleaved with the old.
+//
+// If others have written to a topic of an external cluster, a candidate must not be older than the
+// newest input in the backup, or for a command a minute before that. Changes of rows and dead
+// letters are then not recognized.
 #ifndef LEAT_ENGINE_RESTORE_MATCHING_H
 #define LEAT_ENGINE_RESTORE_MATCHING_H
 

@@ -2,6 +2,16 @@
 //
 // Previews what starting a job file would do to the existing data, for `leat plan`. Read-only, so a
 // server may be running.
+//
+// Under one `version`, these edits need a higher one or --from-now: a new column of a captured
+// table whose rows already have values there, a change of an output that cannot be corrected, and
+// code that fails on stored rows. Adding `:sort()` or `ordered = true` to a changelog needs a
+// higher version. So does an added or removed :sort whose id another would take over, which :name
+// prevents.
+//
+// If changelog() is added for existing rows, :into and :aggregate need a new version, and so does a
+// topic that the job already writes, if there are rows to retract. A new topic gets the rows of a
+// new view, but not those of a table.
 #ifndef LEAT_JOBS_DEPLOY_DEPLOY_PREVIEW_H
 #define LEAT_JOBS_DEPLOY_DEPLOY_PREVIEW_H
 

@@ -2,6 +2,16 @@
 //
 // Impact analysis of an edit: which parts of a job it reaches, and whether their input is complete.
 // A "part" is a table, or the state of an operator. The running version's database is only read.
+//
+// Renaming a local variable is no change, nor is editing an entry of a module that the function
+// never reads. In a function of :lag, every edit counts. A function that mentions ctx.db depends on
+// all declared tables: if it or one of them changes, all count as changed. Reading another field of
+// a registered schema changes all tables of that source, if the source feeds a :sort, a join or a
+// :process.
+//
+// A column cannot be dropped in place if it is in a key, a foreign key, or a constraint of the
+// table or of another column, or if the same edit adds a column or result. Nor can the result of an
+// aggregate that reads a changelog, or of a sliding window whose other results change too.
 #ifndef LEAT_JOBS_DEPLOY_EDIT_REACH_H
 #define LEAT_JOBS_DEPLOY_EDIT_REACH_H
 

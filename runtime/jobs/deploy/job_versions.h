@@ -10,6 +10,12 @@
 //                     makes: the others have published nothing with other code, or the job says
 //                     rebuild = { outputs = "publish" }. The one before it answers meanwhile
 //   VERSION_REFUSED   it would publish again, and the file that tells how much is gone
+//
+// While a numbered version's database is kept, changed code is refused under its number. A retired
+// job cannot be deployed with a version that was rolled back: it needs a new version, or first the
+// one that ran last. After `version` is removed, a rollback to code that declares one needs that
+// version's database. If that is gone or cannot catch up, the code must be deployed without
+// `version`.
 #ifndef LEAT_JOBS_DEPLOY_JOB_VERSIONS_H
 #define LEAT_JOBS_DEPLOY_JOB_VERSIONS_H
 

@@ -14,6 +14,13 @@
 //                 {"resume":"moves","from":150,"reason":"the server was off"}   from: or "latest"
 //
 // A value that is not UTF-8 is sent as "hex". A null value restores the original.
+//
+// A skip or an edit is deleted after 30 days, once the topic no longer has the record either. For a
+// command or a delivery, the 30 days suffice. For a row of a captured PostgreSQL table or a SQLite
+// outbox it stays, since a rebuild may read the row again.
+//
+// An undo gives a parked record its original value again. After the undo of a skip, a retry that
+// overwrites any row or state needs --overwrite.
 #ifndef LEAT_JOBS_DLQ_DECISIONS_H
 #define LEAT_JOBS_DLQ_DECISIONS_H
 

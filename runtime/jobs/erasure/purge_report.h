@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The report of a purge: its notes, added up to a bounded number of lines. There is no I/O here.
+//
+// A short or common value does not count as kept. If it is stored with the erased id, the report
+// lists it once, as `possible_copy`.
 #ifndef LEAT_JOBS_ERASURE_PURGE_REPORT_H
 #define LEAT_JOBS_ERASURE_PURGE_REPORT_H
 

@@ -2,6 +2,9 @@
 //
 // The state machine of a purge, and its stored form. There is no I/O here. erasure.h has
 // the transitions.
+//
+// The job stores who began a purge and why. So does the audit log, if the server has
+// authentication.
 #ifndef LEAT_JOBS_ERASURE_PURGE_STATE_H
 #define LEAT_JOBS_ERASURE_PURGE_STATE_H
 

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Background tasks that retry, edit or skip failed records, one thread each. See dlq_task.c.
+//
+// A bulk action selects its records once, and passes them to the job in batches, oldest first, so
+// each takes effect once and in the order of its key. After Ctrl-C or a crash, the job finishes the
+// current batch and leaves the rest. A repeated command selects the records that match then.
 #ifndef LEAT_SERVER_DLQ_DLQ_TASK_H
 #define LEAT_SERVER_DLQ_DLQ_TASK_H
 

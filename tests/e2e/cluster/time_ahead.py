@@ -4,6 +4,12 @@
 
 FAST_CLOCK_LIBRARY is the path of fast_clock.c as a library. With RECORD=1, the golden data
 directory is written if it is missing.
+
+A reader's correcting `time` expression has no effect once the clock has passed the misdated times,
+and a rebuild then reads them as stored. A switch before that waits for --accept, because those
+records' outputs get other times. A rebuild that repeats the reader's set-back also takes a
+corrected deadline for a real date. Raising `ahead` does not help: a retry does not advance the
+job's time, so a set-back does not move its deadlines, and the job only logs a warning.
 """
 import json
 import os

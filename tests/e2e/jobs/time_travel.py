@@ -1,6 +1,12 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests time travel and row lineage: `leat why`, `leat replay` and `leat query --at`."""
+"""Tests time travel and row lineage: `leat why`, `leat replay` and `leat query --at`.
+
+Commits of an earlier release are replayed under the current rules, and the last of them is named.
+The result is in doubt if the final rows differ, or for version 1 the number of outputs, while all
+commits are still logged. Earlier rows and the events of --after cannot be verified. A period
+without a journal is replayed as a whole, by event time, and with the earliest known code.
+"""
 import json
 import os
 import random

@@ -1,6 +1,19 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that change: `leat plan`, and `leat run` that reloads what is saved."""
+"""Jobs that change: `leat plan`, and `leat run` that reloads what is saved.
+
+What earlier releases leave behind without needing an action: an operator on a changelog starts to
+track rows after an edit in place, or in a database whose release took row versions for events. A
+deletion of an earlier row is parked if its key or group is unknown. Only a sample of the keys that
+0.2 stored counts for key-types-differ. Writes from before the upgrade do not overtake a parked
+record. A request that 0.2.0 has appended, and that first fails after the upgrade, counts as
+`produced`, with a warning. In a database of 0.1.0, queries learn the types of an aggregate's
+undeclared table at the job's next start.
+
+Committed offsets from a release without their expiry are kept until the server has run for 7 days.
+Segments without a stored time of their last append expire by their file's modification time. A job
+whose delivery ids come from its events' positions logs a warning if it has deadlines.
+"""
 import fcntl
 import json
 import os

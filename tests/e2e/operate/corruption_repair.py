@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests how leat handles corrupt data, and the repair procedures in docs/operate/repair.md."""
+"""Tests how leat handles corrupt data, and the repair procedures in docs/operate/repair.md.
+
+A damaged batch header costs more than its own records, since the batches up to the next index entry
+cannot be located.
+"""
 
 import json
 import sqlite3

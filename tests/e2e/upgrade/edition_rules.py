@@ -1,6 +1,19 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Each rule of an edition holds from that edition on, and earlier editions keep their behaviour."""
+"""Each rule of an edition holds from that edition on, and earlier editions keep their behaviour.
+
+Before edition 4, only the cases of a warning that 0.2.0 reported fail --strict. `leat check --json`
+has all rules that may affect a job in `edition_notes`, and `edition-harmful` goes to standard
+error. Without captured-decimals, `leat check` and the log warn of every aggregate or expression
+that orders values of a table without a schema, whatever their PostgreSQL types. Without
+exact-targets, `leat status` reports after a crash or failover up to which time an unlogged table
+has lost rows, and a deferred trigger's rewrite is drift too.
+
+Without service-health, a problem of the server is advisory if all its jobs lack the rule, and `leat
+status --check` prints an advisory problem but exits with 0. Without fileless-jobs, `leat nodes
+status` exits with 1 if a node lacks the file, and removing the file from one node after the other
+stops the job.
+"""
 import re
 import sys
 import unittest

@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""A format's version cannot change without its row, its feature level and its golden data."""
+"""A format's version cannot change without its row, its feature level and its golden data.
+
+Below feature level 3, a replicated job has no link `current.db`, and views that would be absent
+stay in its file.
+"""
 import hashlib
 import re
 import sys

@@ -4,6 +4,15 @@
 
 These are the rules sink-changes, sink-errors, output-corrections and change-checks. The jobs of
 the class Earlier declare no edition, so that commit e0253fd2 can run them too.
+
+Without output-corrections in either version, a reload corrects only the changes of an edited view.
+At a switch or rollback, the changes() of each materialized view emit the rows that differ, or all
+rows if the operators after them differ. These pass filters like any change, and reach only outputs.
+
+Before edition 4, a sink with changelog(), `deletions` or `operation_column` gets the Leat- headers
+for rows and deletions, unless `key` is a path parameter outside a changelog. The warnings about a
+changelog in :http need changelog() or `deletions`. If the topic declares no `key`, the warning
+about paths comes from `leat status` instead, once a row gets another path.
 """
 import json
 import sys

@@ -3,6 +3,10 @@
 """Deliveries that another release has queued arrive with their ids and bodies.
 
 LEAT_BEFORE names a binary of e0253fd2, which queued no records, for the class PreviousRelease.
+
+Without its record, a delivery can be rendered again only if the current code reproduces the request
+from its body and key. An edit replaces the body, with a warning in the log, and is refused if it
+changes a field that the path or a header names.
 """
 import json
 import os

@@ -3,6 +3,17 @@
 """Rolling upgrades under load lose nothing, stop no job, and can be undone until the level rises.
 
 LEAT_BEFORE names a binary of the previous release, for the class PreviousRelease.
+
+A process of 0.2.0 has no vote on whose clock is wrong. One of 0.3.0 switches its shards alone: the
+others show it as `abstains`, and neither wait for it nor follow it.
+
+At level 1, a replicated job has pages of 4 KiB, no revisions and no `personal`, and each start
+reads its whole copy. It takes no `leat purge`, `deploy`, `retire` or `time set-back`. A
+materialized view with a distinct aggregate or top ranks reads its group again for each change. The
+first start at level 2 builds those views again in place, and also `group by` views whose key can be
+null. Their :changes() emit nothing, and their mirrors are copied again.
+
+Since 0.3.0, a restarted node leads only after comparing its records with another in-sync node's.
 """
 import os
 import sqlite3

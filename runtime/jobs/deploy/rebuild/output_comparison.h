@@ -19,6 +19,12 @@
 // produces them has changed; and all outputs of unchanged code, if earlier code has published
 // others. Records of other jobs are passed over if this job's operators are unchanged and the
 // topics have each of its outputs. Otherwise the examples attribute them to the running version.
+//
+// Deliveries to sinks, a job's commands for its own entities, and the outputs of `every` and
+// `changes { latest = true }` cannot be compared. Nor can any output of a job that has shards or
+// reads from PostgreSQL, or of a version that starts after the beginning of its input, as with
+// carry or after outbox rows were deleted. On an external cluster, the records of all other
+// producers and compacted records count as differences.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
 #define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_COMPARISON_H
 

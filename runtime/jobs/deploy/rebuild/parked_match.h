@@ -10,6 +10,13 @@
 //   not                         at any entry          an objection
 //
 // A row of the new version is marked with what has been published for it (NUMBER_PUBLISHED).
+//
+// A record is not kept, but processed in its original place, if it leads to no topic or sink. The
+// same holds for an input record that locks nothing, whose outputs are published at the switchover.
+// A retry in the old version while the new one waits is repeated there at the same offsets, without
+// outputs. A rollback repeats automatic retries by the clock, so they can look up other rows than
+// they did in the newer version. The tables may then disagree with what was published, and the
+// server logs a warning.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_PARKED_MATCH_H
 #define LEAT_JOBS_DEPLOY_REBUILD_PARKED_MATCH_H
 

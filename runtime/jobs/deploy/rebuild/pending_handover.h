@@ -39,6 +39,9 @@
 // code has changed, and the new version has fired a timer that the old one has pending, the old
 // timer may be a later one. That is an objection. The firing is published, unless only a `where`
 // has changed.
+//
+// The rows that a suppressed item changes still reach keyed outputs. Its pairs in a stream join are
+// not published, and a timer that it sets further on may fire a second time.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_DEPLOY_REBUILD_PENDING_HANDOVER_H
 

@@ -13,6 +13,14 @@
 // After a migration, each table and operator has counted every record below the old version's
 // offsets exactly once, and the new version resumes there. The final rename is the commit point:
 // after a crash before it, the migration starts over.
+//
+// Parked and skipped records keep their ids. A record that has succeeded before, but fails in the
+// changed code, is an objection. It is stored as skipped, because a retry would count it twice in
+// the copied tables. The migration stops if a record is parked after an unchanged operator, and the
+// changed code that follows cannot recognize it, as with a tick of `every`. It must be retried or
+// skipped before the next deployment.
+//
+// Rows that an earlier --from-now has kept are copied as they are.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_STATE_MIGRATION_H
 #define LEAT_JOBS_DEPLOY_REBUILD_STATE_MIGRATION_H
 

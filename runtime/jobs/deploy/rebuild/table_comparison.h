@@ -2,6 +2,11 @@
 //
 // Runs the comparison of two versions' tables (table_diff.h) on a thread of its own, so that the
 // old version can continue while large tables are read. The functions are for the main thread.
+//
+// Floats may differ by one part in a billion. Rows that are due to expire are ignored, and so are
+// columns that are new, generated, of another type, or default to the clock or a random number. If
+// the comparison takes more than a quarter of a second, the old version resumes, and the rows of
+// the records that arrive from then on are not compared.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_TABLE_COMPARISON_H
 #define LEAT_JOBS_DEPLOY_REBUILD_TABLE_COMPARISON_H
 
