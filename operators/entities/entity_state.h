@@ -14,6 +14,12 @@
 //   a flush             packed into their cache entries
 //   a commit            kept, unless they are too many or too large
 //   an abort, a shrink  freed; a job shrinks when it exceeds its share of memory, or becomes idle
+//
+// A call costs as much as the whole state if it visits the state with `pairs`, `copy` or `with`,
+// takes `#` of a table with holes, or the large table has a null field. It also does if the state
+// and the call have one value in two forms, such as 1.5 and 1.50 or one time with two offsets, or
+// if it calls `dec` on a float that the state spells like 1.50. Declaring such fields as decimals
+// avoids that.
 #ifndef LEAT_OPERATORS_ENTITIES_ENTITY_STATE_H
 #define LEAT_OPERATORS_ENTITIES_ENTITY_STATE_H
 

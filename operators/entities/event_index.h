@@ -12,6 +12,9 @@
 //
 // A block ends with its newest version, and may lack older ones: leat 0.2.0 ignores the index, and
 // drops the trailer when it applies an event. A rebuild indexes all events.
+//
+// The index takes about 4 bytes per event. To show an entity, the topic is scanned instead while
+// the job has unread events, or while a parked record blocks the entity.
 #ifndef LEAT_OPERATORS_ENTITIES_EVENT_INDEX_H
 #define LEAT_OPERATORS_ENTITIES_EVENT_INDEX_H
 

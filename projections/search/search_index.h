@@ -18,6 +18,9 @@
 // _leat_parts has a row of kind 'search' for each index, with its definition. Opening a database
 // drops the indexes whose definition is not the plan's. Whoever replaces a table's rows unseen by
 // the hook (state migration, dropping a table or view) erases that definition.
+//
+// `leat storage` shows the size of an index, `leat verify` compares it with its table, and a purge
+// builds it again.
 #ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_INDEX_H
 #define LEAT_PROJECTIONS_SEARCH_SEARCH_INDEX_H
 

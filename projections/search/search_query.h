@@ -16,6 +16,9 @@
 //   search_query.c     the expansion, and the refusals
 //   search_matches.c   _leat_search, the only reader of the index (search_layout.h)
 //   search_words.c     the words of the typed text, _leat_rank and _leat_excerpt
+//
+// Ordering by the rank and the key reads only the returned rows if the primary key is one text or
+// integer column without a collation. Other orders with several terms read every matching row.
 #ifndef LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 #define LEAT_PROJECTIONS_SEARCH_SEARCH_QUERY_H
 

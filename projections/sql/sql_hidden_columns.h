@@ -2,6 +2,8 @@
 //
 // Query rewriting that keeps the hidden columns of materialized views out of `*` and NATURAL joins.
 // SQLite has no hidden columns in ordinary tables.
+//
+// Other programs see them as columns named _leat_*.
 #ifndef LEAT_PROJECTIONS_SQL_SQL_HIDDEN_COLUMNS_H
 #define LEAT_PROJECTIONS_SQL_SQL_HIDDEN_COLUMNS_H
 

@@ -2,6 +2,10 @@
 //
 // Infers the types of a SELECT's columns, and rewrites the SELECT so that SQLite evaluates it
 // correctly although times, decimals and booleans are stored as integers. See sql_types.c.
+//
+// json_object and the like always nest a `value` of json_each or json_tree that is an object or
+// array. Once that value, or a result of json_extract, has passed through a subquery, a view or an
+// aggregate, SQLite nests or quotes it depending on the query plan, so such SQL gets a warning.
 #ifndef LEAT_PROJECTIONS_SQL_SQL_TYPES_H
 #define LEAT_PROJECTIONS_SQL_SQL_TYPES_H
 

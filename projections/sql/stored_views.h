@@ -10,6 +10,9 @@
 // There are two exceptions. Without RULE_EXACT_STORED_VIEWS, a view stays in the file if it has a
 // conversion with SQLite's nearest functions, such as the ASCII-only lower(). And below the feature
 // level of ABSENT_VIEWS, the file also gets the absent views, which only release 0.3.0 reads.
+//
+// A view with arithmetic such as `price * qty` stays in the file, although other programs get a
+// rounded float where leat reports a decimal overflow.
 #ifndef LEAT_PROJECTIONS_SQL_STORED_VIEWS_H
 #define LEAT_PROJECTIONS_SQL_STORED_VIEWS_H
 

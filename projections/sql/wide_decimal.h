@@ -11,6 +11,12 @@
 //
 // Equal numbers have equal strings whatever their scale, and the strings sort like the numbers. So
 // keys, indexes, joins, ORDER BY, DISTINCT, min and max need no collation in any SQLite.
+//
+// Conversions count towards SQLite's limits on nesting. With an older SQLite, a sum of about 30
+// wide decimals fails with "parser stack overflow", and a job with such a named query, materialized
+// view or mirrored view does not load. Grouping the terms, as in (a + b) + (c + d), avoids that. A
+// frame `range N preceding` needs values of at most 18 digits, 6 of them fractional, and is
+// otherwise an error.
 #ifndef LEAT_PROJECTIONS_SQL_WIDE_DECIMAL_H
 #define LEAT_PROJECTIONS_SQL_WIDE_DECIMAL_H
 

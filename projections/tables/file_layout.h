@@ -25,6 +25,11 @@
 //
 // A job that returns to an earlier edition gets STRICT tables again. Releases that would misread a
 // column without a type know no edition 5, so they never open one.
+//
+// The type of such a column is known if a `schema` on the source shows that it has strings,
+// integers, booleans or times; a time in the key gets none. In ad hoc SQL, USING or a union of
+// `select *` between a typed and an untyped column can find 7 equal to '7'. DuckDB cannot read the
+// rows of the view _leat_outbox.
 #ifndef LEAT_PROJECTIONS_TABLES_FILE_LAYOUT_H
 #define LEAT_PROJECTIONS_TABLES_FILE_LAYOUT_H
 

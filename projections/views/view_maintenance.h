@@ -3,6 +3,11 @@
 // Connects incremental view maintenance (view_refresh.h) to the transactions of a job file: views
 // are refreshed before each commit, and before the job reads them. All functions do nothing for a
 // job without materialized views.
+//
+// A view names its columns as a plain view does, so a second `id` is "id:1". 1 and 1.0 are one
+// group, which shows the key of one of its current rows. A `group by` view stores each group only
+// once if it selects just its grouping columns and then its aggregates, without `having`. A job
+// with materialized views does not compute its next step while it writes the previous one.
 #ifndef LEAT_PROJECTIONS_VIEWS_VIEW_MAINTENANCE_H
 #define LEAT_PROJECTIONS_VIEWS_VIEW_MAINTENANCE_H
 

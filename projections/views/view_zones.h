@@ -5,6 +5,9 @@
 // A zone that the SQL names is part of the view's definition hash. One that comes from the data, as
 // in cast(day || ' ' || zone as time), gets the entry `zone:NAME` of _leat_meta, with a hash of its
 // rules, in the transaction that first uses it.
+//
+// A server reads each zone once, so it notices a change at its next start. If a zone from the data
+// has changed, all views of the job are built again.
 #ifndef LEAT_PROJECTIONS_VIEWS_VIEW_ZONES_H
 #define LEAT_PROJECTIONS_VIEWS_VIEW_ZONES_H
 

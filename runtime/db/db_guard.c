@@ -15,6 +15,9 @@
 // the length limit. instr, trim, replace, printf and json_patch can take far longer in one call,
 // where no progress handler runs, and are replaced (db_bounded_functions.c). like and glob are
 // bounded by the limit on their pattern.
+//
+// Hundreds of functions, or a long pattern of like, on one string of megabytes can still exceed the
+// deadline, which is checked only between rows and inside trim.
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

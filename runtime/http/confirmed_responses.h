@@ -7,6 +7,11 @@
 //   all its commits are confirmed       the response
 //   the job loses its owner, the        503 with Retry-After, and the code `outcome-unknown` if
 //   server stops, or 5 s pass           the request is an action, or else `not-confirmed`
+//
+// A query asks for this with `?confirmed=1`, which usually takes one or two transactions of the
+// state log. Live queries refuse the parameter, and it has no effect on a job that is not
+// replicated. A query that declares a parameter named `confirmed`, like one that declares
+// `spreadsheet`, gets the value itself.
 #ifndef LEAT_HTTP_CONFIRMED_RESPONSES_H
 #define LEAT_HTTP_CONFIRMED_RESPONSES_H
 

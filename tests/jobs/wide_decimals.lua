@@ -133,6 +133,8 @@ test("a key, and a field of type number, are read by their digits", function(t)
   t:expect("digits", { { x = BIG } })
 end)
 
+-- If two fields differ only beyond the precision of a float, and a function has read both before it
+-- calls dec, the record is parked. Declaring the fields in a schema avoids that.
 test("numbers that round to the same float are distinguished, or rejected", function(t)
   t:send("twins", '{"a":99999999999999.99,"b":99999999999999.98}', { raw = true })
   t:expect("digits", { { x = "0.01" } })

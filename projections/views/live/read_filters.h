@@ -2,6 +2,11 @@
 //
 // Predicate pushdown for live queries: finds the tables that a SELECT reads, and for each read the
 // equalities that a row must satisfy to have any influence on the result.
+//
+// Equalities with a parameter or a literal count, also in `in` and `or`. A range or a function of a
+// column gives no filter. A query runs after every commit if it has a `merge`, or reads the current
+// time, random(), a recursive CTE, a history table, a _leat_* table, or a date function of anything
+// but a `time` column.
 #ifndef LEAT_PROJECTIONS_VIEWS_LIVE_READ_FILTERS_H
 #define LEAT_PROJECTIONS_VIEWS_LIVE_READ_FILTERS_H
 

@@ -3,6 +3,8 @@
 // Single-writer topics. The setting `leat.owner` names the job whose event store a topic is. While
 // it is set, only that job appends, and no record is removed: the broker refuses producers,
 // transactions, DeleteRecords, new partitions, deletion, compaction and retention limits.
+//
+// A job sets it again at each start.
 #ifndef LEAT_BROKER_METADATA_TOPIC_OWNER_H
 #define LEAT_BROKER_METADATA_TOPIC_OWNER_H
 

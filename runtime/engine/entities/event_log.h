@@ -15,6 +15,9 @@
 //   otherwise                                             foreign: the job stops
 //
 // The job meets own events in a rebuild, in a replay, and after its database was lost or restored.
+//
+// On an external cluster, `leat replay` and `leat query --at` show an event in the commit that read
+// it back, which is later than the one that decided it.
 #ifndef LEAT_ENGINE_ENTITIES_EVENT_LOG_H
 #define LEAT_ENGINE_ENTITIES_EVENT_LOG_H
 

@@ -25,6 +25,9 @@
 //      from where on they no longer are.
 //
 // The functions that take a job need j->entities, unless they say otherwise.
+//
+// In a job with timers, windows or a `ttl`, the events of a command may first be applied on trial,
+// so that a refusal or failure does not advance event time.
 #ifndef LEAT_ENGINE_ENTITIES_JOB_ENTITIES_H
 #define LEAT_ENGINE_ENTITIES_JOB_ENTITIES_H
 

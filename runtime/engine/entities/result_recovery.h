@@ -2,6 +2,8 @@
 //
 // Keeps the results and the parked copies of commands consistent: restores a result from the
 // headers of its events, and removes parked copies that a later attempt has replaced.
+//
+// A purged event has no fingerprint, so any command under its idempotency key counts as a retry.
 #ifndef LEAT_ENGINE_ENTITIES_RESULT_RECOVERY_H
 #define LEAT_ENGINE_ENTITIES_RESULT_RECOVERY_H
 

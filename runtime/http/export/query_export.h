@@ -15,6 +15,11 @@
 //   SENDING    the last byte                                 the file is closed
 //              any failure                                   the connection closes short of
 //                                                            Content-Length
+//
+// An export ignores Range, and its HEAD has no length, since two requests would read different
+// commits. An export of more than 256 KiB has no ETag. `leat query --http` waits about an hour for
+// a named query, whose time limit only its job sets, and keeps a large result in $TMPDIR until it
+// is complete.
 #ifndef LEAT_HTTP_EXPORT_QUERY_EXPORT_H
 #define LEAT_HTTP_EXPORT_QUERY_EXPORT_H
 

@@ -82,6 +82,8 @@ class StoredText(unittest.TestCase):
             self.assertIn(warning, self.check(form % "select id, date(at) - day as n from t"))
 
     def test_a_date_equals_a_text_column_of_its_row_in_any_format(self) -> None:
+        """In a text column or a parameter, a date such as 12/31/2030 is an error, and text that is
+        no date is compared as a string."""
         for condition, ids in (("date(at) = day", [1, 2]), ("t.day <> date(t.at)", [3]),
                                ("date(at) in (trim(day), shift)", [1, 2]),
                                ("date(day) is day", [1])):
@@ -99,6 +101,8 @@ class StoredText(unittest.TestCase):
         self.assertEqual(self.cells(sql % ".2.3"), [])
 
     def test_a_join_of_a_date_and_a_text_column_gets_a_warning(self) -> None:
+        """The join compares strings, so that it can use an index on the text column. A cast of that
+        column to `date` accepts any format, but uses no index."""
         warning = "day is compared with a date as a string"
         join = "select a.id from t a join t b on "
         for sql in (join + "date(a.at) = b.day", join + "b.day is date(a.at)",
@@ -234,6 +238,9 @@ class StoredText(unittest.TestCase):
         self.assertIn("as strings", self.remarks(sql))
 
     def test_decimals_that_compare_as_strings_get_a_warning(self) -> None:
+        """In a column of type `any`, 9.5 differs from 9.50 in `using` and `natural join`, in a
+        compound select of a materialized view, and in a compound or `distinct` select that has `*`
+        or mixes decimals with numbers or text."""
         for sql in ("select a.id from sums a join sums b using (total)",
                     "select * from sums union select * from sums",
                     "select distinct * from (select total from sums)",
