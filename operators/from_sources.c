@@ -262,7 +262,8 @@ static const struct setting settings[] = {
      .example = POSTGRES_OUTBOX " }"},
     {SETTING("table", TEXT, struct plan_node, source.outbox.table),
      .flags = SETTING_REQUIRED | SETTING_OWN_HASH | SETTING_QUIET, .only = "from.outbox",
-     .about = "The table that the application writes its events to, unless it uses `messages`."},
+     .about = "The table that the application writes its events to, unless it uses `messages`. "
+              "In PostgreSQL, it can be partitioned, and its name can include a schema."},
     {SETTING("after", CHOICE, struct plan_node, source.outbox.after),
      .flags = SETTING_WHEN | SETTING_ALWAYS | SETTING_QUIET, .choices = after_names,
      .only = "from.outbox", .applies = is_outbox,
@@ -372,7 +373,8 @@ static const struct setting settings[] = {
     {SETTING("value", CHOICE, struct plan_node, source.outbox.payload_only), .flags = SETTING_QUIET,
      .choices = value_names, .only = "from.outbox",
      .about = "What a record's value is: the whole row, or the bytes of the column `payload`. With "
-              "the latter, `aggregatetype` is a header.",
+              "the latter, `aggregatetype` is a header, a payload with a schema id needs its "
+              "subject in `schema`, and `:set` leaves the tombstone of a NULL payload as it is.",
      .example = POSTGRES_OUTBOX ", value = \"payload\" }"},
     {SPELLING("format"), .only = "from.outbox",
      .type = "\"json\"|\"msgpack\"|\"text\"|\"bytes\"|\"avro\"|\"json-schema\"|\"protobuf\"",
@@ -390,7 +392,7 @@ static const struct setting settings[] = {
     {SETTING("children", CHOICE, struct plan_node, source.postgres.children),
      .flags = SETTING_WHEN | SETTING_QUIET, .choices = children_names, .only = "from.outbox",
      .about = "Whether the rows of PostgreSQL tables that inherit from the table are read. By "
-              "default they are not, and the job logs a warning.",
+              "default they are not, and the job logs a warning. A change needs no rebuild.",
      .example = POSTGRES_OUTBOX ", children = \"include\" }"},
     {SPELLING("children"), .only = "from.table", .type = "\"warn\"|\"include\"|\"ignore\"",
      .about = "Whether the rows of tables that inherit from the table are read, as for "
@@ -398,7 +400,7 @@ static const struct setting settings[] = {
      .example = CAPTURED "\"customers\", children = \"include\" }"},
     {SPELLING("columns"), .only = "from.table", .type = "string[]",
      .about = "The only columns that are read, including those of the key. The others are not "
-              "stored, and PostgreSQL 15 and later does not send them.",
+              "stored, and PostgreSQL 15 and later does not send them. A change needs a rebuild.",
      .example = CAPTURED "\"customers\", columns = { \"id\", \"name\" } }"},
     {SETTING("captured_columns", VALUE, struct plan_node, source.postgres.selected),
      .flags = SETTING_DERIVED | SETTING_QUIET},
@@ -411,7 +413,7 @@ static const struct setting settings[] = {
     {SETTING("transactions", CHOICE, struct plan_node, source.postgres.splits_transactions),
      .flags = SETTING_WHEN | SETTING_QUIET, .choices = transaction_names, .only = "from.table",
      .about = "With `\"whole\"`, the job never commits in the middle of a PostgreSQL transaction "
-              "or a snapshot of this table. With `\"split\"` it may.",
+              "or a snapshot of this table. With `\"split\"` it may. A change needs no rebuild.",
      .example = CAPTURED "\"customers\", transactions = \"split\" }"},
     {SETTING("proto", TEXT, struct plan_node, source.schema.proto),
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from",

@@ -479,7 +479,8 @@ static const struct setting settings[] = {
     {SETTING("max_topics", INTEGER, struct plan_node, to.max_topics),
      .flags = SETTING_WHEN | SETTING_POSITIVE,
      .about = "How many topics `route` may choose, 100 by default and 1000 at most. A record for a "
-              "further topic is parked.",
+              "further topic is parked, with the class `budget`. Each version and shard of the job "
+              "counts separately, and a change needs no rebuild.",
      .example = ":to(\"out.*\", { route = \"type\", max_topics = 20 })"},
     {SETTING("proto", TEXT, struct plan_node, to.schema.proto),
      .flags = SETTING_OWN_HASH | SETTING_QUIET,

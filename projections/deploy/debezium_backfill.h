@@ -6,6 +6,8 @@
 // A copy is a table whose only writer is an :into by name, with nothing but filters between it and
 // the source. A column is filled only if it can take all its values without a guess. A stored row
 // does not tell the unit of a number that is a time, or whether a string stands for bytes.
+//
+// The :into must have no list of columns, and a column with `references` is not filled either.
 #ifndef LEAT_PROJECTIONS_DEPLOY_DEBEZIUM_BACKFILL_H
 #define LEAT_PROJECTIONS_DEPLOY_DEBEZIUM_BACKFILL_H
 

@@ -5,6 +5,12 @@
 //
 // A deserializer belongs to one thread. It queries a registry only when a record has a schema id,
 // and caches the results.
+//
+// `leat dlq` needs no registry, because a job stores its schemas. A value of a JSON Schema is shown
+// unchanged, even if it is invalid. A record that cannot be decoded is shown as if it had no
+// schema: `leat consume` prints the first such error, and the HTTP routes report it in each
+// record's field `problem`. `leat try` and `leat why` instead show a record as the job does, with
+// times in milliseconds.
 #ifndef LEAT_BROWSE_DESERIALIZER_H
 #define LEAT_BROWSE_DESERIALIZER_H
 

@@ -13,6 +13,10 @@
 //
 // A pipe can be read only once, so only its beginning is scanned. A later cell that does not fit
 // its column's type stops the command; it is never sent as another type.
+//
+// These columns are text too: IP addresses, digits that are too long for an integer, numbers that
+// are all in quotes while others in the file are not, and amounts that all have a currency or
+// another notation. A decimal comma in one column applies to the file's other columns.
 #ifndef LEAT_INGEST_CSV_COLUMNS_H
 #define LEAT_INGEST_CSV_COLUMNS_H
 

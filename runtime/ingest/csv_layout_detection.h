@@ -2,6 +2,9 @@
 //
 // CSV dialect detection from the first rows: the separator, and whether the first row is a header.
 // If the layout is ambiguous, the error names the option that resolves it.
+//
+// The separator is the one that splits those rows consistently, unless --separator or a first line
+// such as "sep=;" sets it.
 #ifndef LEAT_INGEST_CSV_LAYOUT_DETECTION_H
 #define LEAT_INGEST_CSV_LAYOUT_DETECTION_H
 

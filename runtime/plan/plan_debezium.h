@@ -2,6 +2,14 @@
 //
 // Validation of sources with format = "debezium". Downstream, such a source is a changelog of JSON
 // rows, like from.table.
+//
+// A column that is not in `types` parks its record if a number would become a time, if a string
+// that could be base64 would become a decimal, or if a string would go to a blob column. Columns
+// are followed through expressions, joins, tables and the copies that Lua functions make. Any
+// column with the name of such a destination needs a type too.
+//
+// A record is also parked if an expression would test a string of digits for equality with a
+// number.
 #ifndef LEAT_PLAN_PLAN_DEBEZIUM_H
 #define LEAT_PLAN_PLAN_DEBEZIUM_H
 

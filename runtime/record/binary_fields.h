@@ -7,6 +7,11 @@
 // binary_unwrap and gets the bytes.
 //
 // JSON cannot mark a string as binary, so the source lists those fields in BINARY_FIELDS_HEADER.
+//
+// The mark is lost in the key of ctx.db.TABLE:get, and in a field that passes through another Lua
+// function, so those need unbase64. The warning base64-in-blob checks every write through ctx.db.
+// Otherwise it checks the first 1,000 records after a start, and only the column of the field's
+// name.
 #ifndef LEAT_RECORD_BINARY_FIELDS_H
 #define LEAT_RECORD_BINARY_FIELDS_H
 

@@ -12,6 +12,9 @@
 //   VALUE_OF_STORED_JSON_NULL   in a row on its way to the job, or to a sink. value_write_json
 //                               writes JSON_NULL_TEXT, and value_iter reads it back.
 //   VALUE_OF_JSON_NULL          inside a job. value_write_json writes null.
+//
+// So an update from one null to the other is a change, also with Debezium. A parked row shows
+// JSON_NULL_TEXT, and an edit that removes its white space turns the value into SQL's NULL.
 #ifndef LEAT_RECORD_JSON_NULL_H
 #define LEAT_RECORD_JSON_NULL_H
 

@@ -16,6 +16,8 @@
 // as numbers.
 //
 // A json_encoding is immutable and lives in the arena in which it was created.
+//
+// An Avro decimal of more than 38 digits and an infinite float are printed, but rejected as input.
 #ifndef LEAT_SCHEMA_JSON_ENCODING_H
 #define LEAT_SCHEMA_JSON_ENCODING_H
 

@@ -2,6 +2,9 @@
 //
 // leat outbox: shows the output records that jobs have not published yet, by topic and with their
 // age. Its verbs unblock those records, and act on sinks.
+//
+// `send` and `drop` resolve all records that wait for a deleted topic in one transaction. On an
+// external Kafka cluster, `drop` requires the topic's name.
 #include <stdio.h>
 #include <unistd.h>
 

@@ -393,7 +393,10 @@ const struct command command_consume = {
         "`leat produce --schema` accepts. Expressions see them as a job does. Protobuf without a "
         "schema id needs --proto.\n\n"
         "With --json, parts of a record that are not UTF-8 or that were decoded are also given as "
-        "key_base64, headers_base64 and value_base64.",
+        "key_base64, headers_base64 and value_base64. Invalid bytes appear as U+FFFD. A decoded "
+        "record also has schema_id and schema, or key_schema_id and key_schema. --key also "
+        "matches a decoded key as it is printed. With -f, --timeout also waits for a topic that "
+        "does not exist yet.",
     .examples = "  leat consume telemetry --where \"temperature > 90\"\n"
                 "  leat consume telemetry -f --select assetId --select temperature\n"
                 "  leat consume telemetry --from -500 --plot temperature\n"

@@ -7,6 +7,9 @@
 // nothing. Where it ends in the middle nevertheless (a broker that dies, a full disk, Ctrl-C, a
 // broken line of standard input), it says how many records are in the topic, and --skip goes on
 // after them.
+//
+// A refused connection fails within a second, as in `leat consume` and `leat topics`. With
+// --timeout, all three wait for a server that is still starting.
 #include <stdio.h>
 #include <unistd.h>
 
@@ -588,7 +591,10 @@ const struct command command_produce = {
         "the key schema is a string.\n\n"
         "--set adds or replaces a field. Its value is a number if it has JSON's number syntax,\n"
         "unless --text names the field. Notes on how the input was read go to standard error or,\n"
-        "with --json, to the field `notes`.",
+        "with --json, to the field `notes`. With --lines, invalid UTF-8 is sent unchanged. A\n"
+        "record above the topic's max.message.bytes is rejected, and then nothing of its file is\n"
+        "sent. With --json, an interrupted load is reported on standard error, with the fields\n"
+        "error, topic, records, unknown, skip and last.",
     .examples = "  leat produce telemetry readings.ndjson --key assetId\n"
                 "  leat produce orders orders.csv --schema orders-value --key id\n"
                 "  leat produce telemetry pump-7.csv --set assetId=pump-7 --key assetId\n"

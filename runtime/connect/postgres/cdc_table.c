@@ -26,6 +26,17 @@
 // entries, and trigger a new snapshot. So does a change that contradicts the rows already read,
 // which can arrive before the next catalog check. Up to that snapshot, a change needs no stored
 // row (struct pg_catch_up), unless it lacks a TOAST value.
+//
+// A new snapshot also follows if the table is replaced, if its entry in the publication changes, if
+// a member is rewritten, or if lc_monetary has another number of decimals at a connection. The
+// changes before it are reported as missed if the table was replaced or unpublished, if a TOAST
+// value is unknown, or if a former member is still published, since its changes cannot be divided
+// into those before and after it left.
+//
+// With from = "latest", adding, dropping or renaming a column gives no record for a baseline row,
+// nor does another primary key. A new column with another value than its default does, and so does
+// a rewrite for a volatile default. After a restore, a baseline row is published only if it
+// differs. Adding the setting once the table has been read changes nothing.
 #include "runtime/connect/postgres/source_table.h"
 
 #include "runtime/base/endian.h"

@@ -14,6 +14,9 @@
 //
 // The note TABLE_COLUMNS has the columns that the spool may hold, after a letter for who chose
 // them. It is empty if the spool may hold any column.
+//
+// If a job without `columns` has followed a list, and the table leaves the publication, the job
+// waits, since adding the table again would publish every column.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include "runtime/base/diagnostic.h"

@@ -9,6 +9,8 @@
 //
 // The 50 ms count from a batch's first change. Counted from the previous commit, they would have
 // passed during the pause, and the first transaction after it would be committed alone.
+//
+// The pause is 5 ms, or 100 ms from 2,000 changes a second.
 #ifndef LEAT_CONNECT_POSTGRES_COMMIT_PACING_H
 #define LEAT_CONNECT_POSTGRES_COMMIT_PACING_H
 

@@ -3,6 +3,11 @@
 // Warns where a job orders a column that arrives as a string, and whose text does not sort by
 // value. The catalog's type decides, when the session begins. Dates and timestamps without a zone
 // sort by value in the years 1 to 9999, so for them the first value of another year decides.
+//
+// Storing a timestamptz as text is warned of too. Both checks follow a value through operators,
+// ctx.state and tables, unless the source's `schema` declares it as text. A captured time in a
+// column of type `any`, as an aggregate creates it, gets six fractional digits, so that SQL orders
+// it by value.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <ctype.h>

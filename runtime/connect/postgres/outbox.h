@@ -2,6 +2,9 @@
 //
 // Transactional outbox in PostgreSQL: the columns it needs, and the SQL that reads and cleans it.
 // Its rows become the same records as those of an SQLite outbox (runtime/record/row_record.c).
+//
+// For SQLite and PostgreSQL alike, rows that are parked or spooled keep their shape if the setting
+// `value` changes, and are parked until they are edited.
 #ifndef LEAT_CONNECT_POSTGRES_OUTBOX_H
 #define LEAT_CONNECT_POSTGRES_OUTBOX_H
 

@@ -9,6 +9,9 @@
 //
 // A child that the note lacks is accepted if it has never had a row, or if it has been read since
 // its creation, by polling or through the publication. Otherwise the job stops.
+//
+// So it stops if "include" is set when the children already have rows. A publication FOR ALL TABLES
+// has each child from its creation, but leat must see the child before it is dropped.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdlib.h>

@@ -5,6 +5,9 @@
 //
 // The session treats the messages of one prefix as a table of the kind pg_messages_kind. It has no
 // catalog entry, is in no publication, and has no snapshot, so it begins where the slot is.
+//
+// A message that is not a JSON object is parked. So is one that is not transactional, because
+// PostgreSQL delivers it even after a rollback.
 #ifndef LEAT_CONNECT_POSTGRES_OUTBOX_MESSAGES_H
 #define LEAT_CONNECT_POSTGRES_OUTBOX_MESSAGES_H
 

@@ -6,6 +6,11 @@
 //
 // The note TABLE_CHILDREN lists the partitions that have been checked, as "[oid:xmin]" with the
 // transaction that has attached each.
+//
+// The rows of a partition arrive even if it has been dropped since. Polling reads the rows of an
+// attached table only if they were written after its last poll. Moved rows are warned of only if
+// the table is partitioned by a list of booleans or timestamps that the job's expressions do not
+// read.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include "runtime/base/diagnostic.h"

@@ -8,6 +8,8 @@
 //
 // Errors: LEAT_ECONNECT, the connection is lost; LEAT_ESQL, the server rejected the statement;
 // LEAT_ECANCELED, `stop_fd` became readable. Error messages never contain the password.
+//
+// If the network drops a connection silently, the server frees its locks after a minute.
 #ifndef LEAT_CONNECT_POSTGRES_PG_CONN_H
 #define LEAT_CONNECT_POSTGRES_PG_CONN_H
 

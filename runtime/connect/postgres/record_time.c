@@ -10,6 +10,10 @@
 //
 // The spool can be ahead all the same, if both clocks were wrong or an earlier release wrote it. It
 // is then set back, once both clocks agree that it is ahead.
+//
+// The job parks records with such timestamps, with the class `ahead`. Captured rows are then sent
+// again, and replace their parked versions. Parked outbox events keep their timestamps, so they
+// need a larger `ahead` in the source and `leat dlq retry`.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdio.h>

@@ -19,6 +19,9 @@
 //
 // A snapshot is not checked if it can have rows that were read before: with after = "keep", or
 // after PostgreSQL was restored.
+//
+// The job can watch a sequence's value, every few seconds, only if its role has `usage` or `select`
+// on the sequence.
 #ifndef LEAT_CONNECT_POSTGRES_REUSED_IDS_H
 #define LEAT_CONNECT_POSTGRES_REUSED_IDS_H
 

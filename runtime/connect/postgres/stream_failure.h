@@ -11,6 +11,11 @@
 //
 // Only consecutive failures at one position count. pg_handshake.c treats a stuck slot like a lost
 // one. The count is not stored, so a restart of the job tries the slot again.
+//
+// Known causes of a stuck slot are a value without a UTF-8 form, a row whose text exceeds 1 GB
+// (half of that for a bytea), a publication that had another name when the change was written, a
+// file that was deleted from pg_wal, and a damaged WAL or catalog ("could not find record", "could
+// not map filenode", "missing chunk number"). A missing privilege does not count as one.
 #ifndef LEAT_CONNECT_POSTGRES_STREAM_FAILURE_H
 #define LEAT_CONNECT_POSTGRES_STREAM_FAILURE_H
 

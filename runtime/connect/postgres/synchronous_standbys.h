@@ -2,6 +2,10 @@
 //
 // Parses PostgreSQL's synchronous replication state: which clients count as standbys, and which
 // commits are visible to other sessions. No I/O here.
+//
+// If synchronous_standby_names is changed to match a running job, commits can wait for a fifth of a
+// second, until the job notices, but it does not confirm them. The job's own statements use
+// synchronous_commit = local.
 #ifndef LEAT_CONNECT_POSTGRES_SYNCHRONOUS_STANDBYS_H
 #define LEAT_CONNECT_POSTGRES_SYNCHRONOUS_STANDBYS_H
 

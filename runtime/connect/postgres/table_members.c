@@ -7,6 +7,9 @@
 // the partitioned table (publish_via_partition_root). If a job captures a partitioned table and one
 // of its partitions, the publication uses the partitions' names instead, and each change goes to
 // every source that has the partition as a member.
+//
+// A new child is added to the publication within a few seconds, and its changes are captured from
+// then on. A former child stays there until an administrator removes it.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdlib.h>

@@ -17,6 +17,11 @@
 //
 // The plan's lineage says which columns the job uses. A warning needs certainty, while waiting can
 // be overridden, so it also considers the uses that are only possible.
+//
+// The uses are the source's `schema`, expressions, the tables that the job writes, `row.name` in a
+// Lua function, and the fields of a schema that `:to` writes. There is no warning for a field that
+// a Lua function only computes with or that follows a :merge or a join of streams, nor for a column
+// of a copy that has a default or another writer.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdio.h>

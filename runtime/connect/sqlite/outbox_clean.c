@@ -19,6 +19,10 @@
 //   for many rows   since each transaction costs two or three syncs, however few rows it has
 //
 // If the application is never idle, published rows stay in its outbox, and leat logs a warning.
+//
+// The C library, PHP and the sqlite3 shell set no busy timeout by default. While a job reads a
+// file, the application cannot leave WAL mode, and "pragma wal_checkpoint(truncate)" can report a
+// busy database.
 #include "runtime/base/diagnostic.h"
 #include "runtime/connect/sqlite/outbox_file_reader.h"
 #include "runtime/base/failpoint.h"

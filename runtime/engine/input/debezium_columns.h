@@ -3,6 +3,8 @@
 // Notices that the rows of a Debezium topic no longer have a column that the job uses, as after a
 // rename in the database. It compares a row with the stored version that the row replaces, and with
 // earlier rows of its table. Only a row with another set of columns than the last costs anything.
+//
+// A job that also uses the column's new name gets no warning.
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_COLUMNS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_COLUMNS_H
 

@@ -40,6 +40,11 @@
 // complete_snapshots. Deleting them is a truncate at the snapshot, so stale changes that arrive
 // from other partitions afterwards are ignored. A snapshot counts from its first row on, because
 // the mark of its last row may never come. Only that mark lets complete_snapshots delete rows.
+//
+// For a type without a placeholder, a value counts as large from 2,000 bytes on, if its column has
+// a schema or is in `types`. A null that replaces a smaller array, or a number of at least 32
+// digits, is applied and counted as doubtful. PostgreSQL never omits a shorter number. A change of
+// the primary key is recognized by Debezium's headers.
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 

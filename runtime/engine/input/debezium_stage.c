@@ -24,6 +24,9 @@
 //
 // A redelivered event raises no suspicion. The exception is a connector without log positions, such
 // as Oracle's, and an insert whose row was updated within the same source.ts_ms.
+//
+// A completed row is {"op":"completed row","after":...}, and its dead letter names no input record.
+// A deletion that fails during a truncate is parked as {"op":"truncated row"}.
 #include "runtime/engine/input/debezium_stage.h"
 
 #include <stdio.h>

@@ -26,6 +26,10 @@
 // The corrections of a reload must fit into what max_topics has left, but their topics count only
 // once a later record goes there. `leat replay` does not know the topics that the job does not
 // write, so it reports a record whose route collided with one of them as a difference.
+//
+// A name is refused, with the class `type`, if it differs from another topic's only in "." and "_",
+// or is another job's event topic. `leat test` cannot detect that either. On an external cluster,
+// opening the outputs starts a new producer, and the job waits if it may not create the topic.
 #ifndef LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 #define LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 

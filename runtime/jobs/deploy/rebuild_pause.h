@@ -12,6 +12,12 @@
 //   has windows or timers on one that it cleans up, and     pauses, since the two would give a row
 //   that has no `time`                                      different times
 //   consumes input, and the stored code does not load       pauses
+//
+// A PostgreSQL source delivers something else if one of its settings `postgres`, `table`,
+// `messages`, `slot`, `by`, `columns`, `from`, `value`, `format` and `headers` changes. The rows of
+// an added outbox stay in their table until the switch. Sorts and joins that wait count as timers.
+// A table that stores $time from an outbox without `time` differs between the versions, so the
+// switch waits.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_PAUSE_H
 #define LEAT_JOBS_DEPLOY_REBUILD_PAUSE_H
 

@@ -7,6 +7,8 @@
 // a change is never taken for a redelivered one, and the order in which the connector sent the
 // events decides between a change and a truncate. Applying events in that order always converges,
 // because a restarted connector repeats everything from some point on.
+//
+// That order is the connector's ts_ms. A record is parked if its order remains unknown.
 #include "runtime/schema/debezium/connect.h"
 
 #include "runtime/base/hex.h"

@@ -129,6 +129,13 @@ class Avro(unittest.TestCase):
         self.assertIn("from MicroTime to NanoTime", " ".join(done.out.split()))
 
     def test_units_without_the_format(self) -> None:
+        """An integer whose connect.name is a time becomes milliseconds where it is used as a time.
+
+        A Lua function uses a field so if it names it together with a time column, unless it has one
+        of the constants 1000, 1000000, 86400 and 86400000. If the source names a subject, `leat
+        check` warns where that guess is doubtful. A VariableScaleDecimal fits a decimal column or
+        schema field.
+        """
         server = self.start("rows", PLAIN, CONVERTING)
         value = framed(Registry(server.registry).register("rows-value", ROW), encode(ROW, ADA))
         until("the jobs are loaded",
