@@ -12,6 +12,19 @@
 //
 // changelog() emits the same records for a table or a view, but as rows: after each, the operators
 // downstream retract what the row's previous version has produced (support/retraction_state.h).
+//
+// A table's change has the time that `time` or a stream join has given its record. A change by a
+// retraction has the time of the source's record. A materialized view emits one change for each row
+// and commit, with a time that depends on the load, so the lint warns if an aggregate such as
+// `last` uses it. A job with shards may copy or publish the rows of changelog() as they are, but
+// not aggregate them, or filter them before `to`.
+//
+// After changes(), a filter, an inner join, explode, flatmap or a function can drop an update or a
+// deletion. A filter that reads only $key drops neither. One on primary key columns sees nil in a
+// deletion. An `into` after by, lag, merge or time parks a deletion. A deletion's old row lacks the
+// fields computed after changes(), so a key, route or path cannot use them. `into` deletes by the
+// original key, so a copy's primary key needs the same columns in the same order. The lint warns of
+// each of these.
 #include "operators/operators.h"
 
 #include "operators/aggregates/aggregates.h"

@@ -4,6 +4,9 @@
 // key has no type, so a string is also one key with the number or the bytes that are published as
 // that string: 7 is "7", but not "07". A waiting record, or a row with a key column of type any, is
 // stored under its own form. So a join searches for each form that may be there.
+//
+// A key column of type any keeps 7 and "7" as two rows. A join prefers the row with the record's
+// own type, and otherwise finds the other.
 #ifndef LEAT_OPERATORS_JOIN_KEY_FORMS_H
 #define LEAT_OPERATORS_JOIN_KEY_FORMS_H
 

@@ -18,6 +18,10 @@
 //
 // Every record goes through the queue, even if the table is up to date, and is then looked up as a
 // new record (INPUT_SELF). So all failed lookups are set aside at one place, and keep their order.
+//
+// A function that uses ctx.db:sql, or computes a table's name, counts as writing every table. A
+// record of a left join whose `on` is nil does not wait for the table. After a failure, only the
+// order of the keys that the join gets is kept, so intermediate rows downstream can differ.
 #include "operators/join.h"
 
 #include "operators/cache/pack.h"

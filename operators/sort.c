@@ -18,6 +18,10 @@
 // (cache/waiting_records.h), so the buffer survives restarts and may be larger than memory.
 //
 // A stored record's content is the packed event.
+//
+// Later records can pass a parked one that shares a row with other keys after a sort, or after a
+// sliding window whose source declares no `key`. After a temporal join that waits, a record of
+// another key with the same event time can. The job refuses such a retry, counts it late, or warns.
 #include "operators/cache/groupkey.h"
 #include "operators/cache/keyed.h"
 #include "operators/cache/waiting_records.h"

@@ -2,6 +2,10 @@
 //
 // How the pairs of a stream join reach a sort. A pair has the origin (topic, partition and offset)
 // of whichever record arrived second, so its origin cannot always break a tie.
+//
+// Pairs with one event time are ordered by the mean time of their two records. If key and mean are
+// equal too, or a topic is joined with itself and has the key in several partitions, they are
+// ordered by arrival, and the job warns.
 #ifndef LEAT_OPERATORS_SUPPORT_PAIR_ORDER_H
 #define LEAT_OPERATORS_SUPPORT_PAIR_ORDER_H
 

@@ -31,6 +31,11 @@
 // If the job database is older than these tables (an earlier release created it, or the job has
 // changed), it is unknown what older rows produced. Each operator documents how it treats such
 // rows.
+//
+// `from { changelog = true } :into(t)` stores no items, even with where, select and set in between.
+// If an expression reads $old, the job also stores the topic's values by key. An `into` after a
+// table's changelog() always stores items, because the target may have another primary key, and it
+// parks a row with a NULL in that key.
 #ifndef LEAT_OPERATORS_SUPPORT_RETRACTION_STATE_H
 #define LEAT_OPERATORS_SUPPORT_RETRACTION_STATE_H
 

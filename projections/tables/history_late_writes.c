@@ -26,6 +26,17 @@
 //   3. A tombstone ends the open version, but no earlier than that version began.
 //   4. A row after a tombstone opens a version: at its own time if no version began later, and
 //      otherwise at the deletion.
+//
+// A tombstone removes an open version that starts after its time. A late version that ends before
+// the retained history is not stored, and a write older than the whole history is reported at most
+// once per table and day of event time.
+//
+// If add, patch or raw SQL is older than the row's creation, the row's current contents become
+// valid from that time. If the row has been written again since, such a patch counts as following
+// the first write. A row that is created and deleted at one time leaves a zero-length version.
+//
+// A parked record of a changelog is superseded by a newer one only if both have the same time.
+// Otherwise its retry writes the history, but no current row, other table or topic.
 #include "projections/tables/changes.h"
 #include "projections/tables/expire.h"
 #include "projections/tables/history_internal.h"

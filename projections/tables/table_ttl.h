@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How long rows stay: a table's `ttl` option, read and checked. Essay in table_ttl.c.
+//
+// A record that writes or deletes an expired row deletes it first, and changes() emits that
+// deletion with the row's expiry time. A row that a foreign key deletes with an expired row stays
+// visible until the watermark has passed.
 #ifndef LEAT_PROJECTIONS_TABLES_TABLE_TTL_H
 #define LEAT_PROJECTIONS_TABLES_TABLE_TTL_H
 

@@ -2,6 +2,9 @@
 //
 // POST /v1/jobs/J/try explains what a job did, or would do, with one record. This file collects the
 // facts, and jobs/diagnose_record_effect.c turns them into an explanation.
+//
+// If a processed record fails, is a duplicate or is late only in its dry run, the verdict is
+// `read`.
 #include "runtime/api/shard_fanout.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
 #include "runtime/plan/plan_shard.h"

@@ -23,6 +23,8 @@
 // A small number is accepted as milliseconds in 1970 if the partition's earlier records date from
 // 1969 to 1971. Columns and schema fields accept whole hours from September 1969 to April 1970,
 // which can be dates of birth.
+//
+// After a time of exactly 0, a common placeholder, the seconds of a recent year are still rejected.
 #include "runtime/base/datetime.h"
 
 #include <ctype.h>

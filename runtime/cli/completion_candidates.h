@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Tab completion candidates: the words that start with a typed prefix.
+//
+// Topics and jobs come from the server and the data directory, with a timeout of two seconds.
 #ifndef LEAT_CLI_COMPLETION_CANDIDATES_H
 #define LEAT_CLI_COMPLETION_CANDIDATES_H
 

@@ -2,6 +2,9 @@
 //
 // Compiler-style diagnostics for job files, which editors can jump to: FILE:LINE:COLUMN: error:
 // TEXT.
+//
+// The column counts bytes. It points to the error in an expression or to the name that the message
+// quotes, and otherwise to the line's first non-blank character.
 #ifndef LEAT_CLI_JOB_FILE_DIAGNOSTIC_H
 #define LEAT_CLI_JOB_FILE_DIAGNOSTIC_H
 

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Output handling shared by all commands: --format, --color, the pager, and confirmation prompts.
+//
+// On a terminal, a table's floats have six digits, control characters are escaped, a blob is shown
+// as x'00ff', and the last columns may be omitted and listed below it. The default pager is `less
+// -FRSX`. A row whose only cell is empty is "" in CSV, and a blank line in TSV.
 #ifndef LEAT_CLI_OUTPUT_H
 #define LEAT_CLI_OUTPUT_H
 

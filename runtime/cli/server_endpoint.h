@@ -10,6 +10,10 @@
 //
 // A data directory that an option, the environment or a leat.lua names is final: if its server does
 // not run, the command fails. A server on the default port would have other data.
+//
+// admin.json is used only if it is private to its owner and a server holds the directory's lock,
+// and its token is sent only to the address in it. Commands follow no redirects. Those that read
+// files search for the data directory in the same order.
 #ifndef LEAT_CLI_SERVER_ENDPOINT_H
 #define LEAT_CLI_SERVER_ENDPOINT_H
 

@@ -15,6 +15,14 @@
 // its row or passes on a tombstone, and a changelog's into never is. Every operator that drops a
 // record counts it, and so does a sort. Others count it only if no operator before or after them
 // does.
+//
+// Timers can fire while another partition delays the watermark, so a record that is older only than
+// its own partition's watermark can be late too. A record that arrives after its deadline has fired
+// is late only if it is also out of order.
+//
+// A retry is judged by the watermark of its first arrival, at every key that it has locked. It can
+// still be late after a skip is undone, or if its time is edited to before the watermark that it
+// had raised. A rebuild reads only the edited time, and counts that record.
 #ifndef LEAT_ENGINE_HORIZON_H
 #define LEAT_ENGINE_HORIZON_H
 

@@ -66,7 +66,9 @@ static const struct setting commit_settings[] = {
      .example = "job \"shop\" { commit = { every = \"20ms\" } }"},
     {SETTING("delay", DURATION, struct plan_commit, delay_ms), .fallback = -1,
      .about = "How long records that arrive steadily may wait, so that they share a commit. The "
-              "default is 100 ms, or 0 for a job with outputs, entities or a shorter `every`.",
+              "default is 100 ms, or 0 for a job with outputs, entities or a shorter `every`. It "
+              "can be a minute at most, and leat shortens it to half of the smallest `idle` of "
+              "the job's sources.",
      .example = "job \"shop\" { commit = { delay = \"1s\" } }"},
     {0},
 };

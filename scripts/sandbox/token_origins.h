@@ -20,6 +20,8 @@
 //
 // An Avro map that was converted to a Lua table loses its branch if the union also has a record
 // type with such fields.
+//
+// A field that is not recognized is written as a float, or as a time in milliseconds.
 #ifndef LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 #define LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 

@@ -122,7 +122,9 @@ const struct http_route route_job_plan = {
     .permission = PERMIT_READ_JOB,
     .summary =
         "Compares a job file with the job's data, and changes nothing. `plan` is as in `leat "
-        "plan --json`, and `text` and `notes` are that command's text.",
+        "plan --json`, and `text` and `notes` are that command's text. The server evaluates the "
+        "file with its own registry and default edition, without access to its files, and does "
+        "not store it. It does not check an external cluster.",
     .members = {{"code", HTTP_TEXT, "the file with its modules, as `leat plan` packs it, in base64",
                  HTTP_REQUIRED},
                 {"edition", HTTP_INT, "the edition of a new job that declares none",

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The routes by which `leat dlq` and `leat inputs` read a job database that is on another machine.
+//
+// `leat dlq` downloads all parked records of the job, with their values.
 #include "runtime/api/route_helpers.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
 #include "runtime/jobs/actions/input_offsets.h"

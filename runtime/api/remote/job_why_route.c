@@ -22,6 +22,8 @@
 #include "runtime/jobs/replay/row_lineage.h"
 #include "runtime/plan/editions/editions.h"
 
+// Limit EVENT_BYTES_MAX (HTTP, bytes): The events that a server lists for `leat why --http`. Its
+// replay may also use only half of the free disk space.
 enum { EVENT_BYTES_MAX = 32 << 20, CHECK_EVERY_MS = 100 };
 
 // The server's only replay. The fields after `is_running` belong to the request that has set it.

@@ -26,6 +26,8 @@
 #include "runtime/record/row_record.h"
 #include "runtime/plan/outbox_settings.h"
 
+// Limit RECORDS_MAX (Jobs, count): Records in the sample of `leat torture`. A table of the job can
+// have as many rows.
 enum { RECORDS_MAX = 100000, KEYED_PARTITIONS = 3 };
 
 struct file_reader {

@@ -2,6 +2,8 @@
 //
 // Loads the --input files of `leat torture` into memory as a sample of records. See
 // torture_input.c.
+//
+// A line in the format of `leat consume --json` needs only `topic` and `value`. Offsets start at 0.
 #ifndef LEAT_CLI_DEV_TORTURE_INPUT_H
 #define LEAT_CLI_DEV_TORTURE_INPUT_H
 

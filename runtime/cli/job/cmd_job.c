@@ -90,7 +90,8 @@ const struct command command_job = {
     .summary = "show what each operator of a running job does and costs",
     .details = "Shows for each operator: the records that it has received, dropped or skipped "
                "since the job started; its late and parked records; the rows that it stores, "
-               "counted up to 10000; and an estimate of its total time in nanoseconds.",
+               "counted up to 10000; and an estimate of its total time in nanoseconds. The time "
+               "is measured on about one record in a thousand.",
     .examples = "  leat job orders\n"
                 "  leat job orders --late",
     .min_positional = 1,

@@ -3,6 +3,9 @@
 // Line input for the query shell. On a terminal, libedit provides editing, persistent history and
 // completion. The library is loaded with dlopen, so that a server does not depend on it. Without
 // it, lines are read unedited.
+//
+// LEAT_LIBEDIT names another file for the library, which reads ~/.editrc. The history has the last
+// 1,000 statements, and only its owner can read it.
 #ifndef LEAT_CLI_QUERY_LINE_EDITOR_H
 #define LEAT_CLI_QUERY_LINE_EDITOR_H
 

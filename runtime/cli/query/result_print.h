@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Formats a query result: in one of the table formats, as CSV for spreadsheets, or as a plot.
+//
+// A plot orders the rows by their first column of type time, if any, with the oldest on the left.
+// Values that fall into one screen column are averaged.
 #ifndef LEAT_CLI_QUERY_RESULT_PRINT_H
 #define LEAT_CLI_QUERY_RESULT_PRINT_H
 

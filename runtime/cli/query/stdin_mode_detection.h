@@ -4,6 +4,8 @@
 //
 // Scripts call `leat query JOB` to list its tables, and may need their input for something else:
 // `while read job; do leat query $job; done`. So the input is peeked at, not consumed.
+//
+// Something that looks like a statement must arrive within three seconds.
 #ifndef LEAT_CLI_QUERY_STDIN_MODE_DETECTION_H
 #define LEAT_CLI_QUERY_STDIN_MODE_DETECTION_H
 

@@ -3,6 +3,10 @@
 // The rounds of deadlines that an earlier run of a job has journalled. A rebuild or a replay fires
 // its deadlines at those offsets and clocks, and so repeats each race between a deadline and a
 // record with the same outcome. Implemented by projections/inspect/deadline_journal.c.
+//
+// The rounds are kept until all earlier input is deleted. They do not fix the order of deadlines
+// relative to timers and windows. If a deadline is overdue only under new code, and the old version
+// still waits for it, its outputs are published at the switch.
 #ifndef LEAT_ENGINE_DEADLINES_DEADLINE_HISTORY_H
 #define LEAT_ENGINE_DEADLINES_DEADLINE_HISTORY_H
 

@@ -16,6 +16,14 @@
 //   2. What operators emit by time comes in the order of the sources' watermarks at which it is
 //      due, then in the order of the nodes. With several such operators, the sources advance in
 //      stages from one due time to the next, with a pass for each.
+//
+// When a record makes the watermark jump, all due windows, timers and unmatched records of joins
+// run before that record. In a job with `time` before a window, the record runs first. Earlier
+// timers fire before a window's result. If another partition delays the watermark, a key's timers,
+// and those that they set, run as part of its record, so their failure parks that record.
+//
+// A grace also delays the deletion of expired rows in the tables that downstream operators use. An
+// idle source lets others advance only once its own windows and timers are emitted.
 #include "runtime/engine/run/run_event_time_internal.h"
 
 #include "runtime/plan/entities/plan_entities.h"

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A point in a job's history, as users specify it for time travel.
+//
+// A query at such a point has the tables, views and named queries that the job had then, but 'now'
+// in SQL still means the present. A backup's path may end in @N, which excludes later backups.
 #ifndef LEAT_JOBS_REPLAY_POINT_IN_TIME_H
 #define LEAT_JOBS_REPLAY_POINT_IN_TIME_H
 

@@ -18,6 +18,9 @@
 // retries wait for their commits, as they did in the job. If due windows, timers or changes of
 // views filled a step, the result at those commits is in doubt. A recreated topic cannot be
 // replayed.
+//
+// If the job had less memory than the replay, the work of a full step is listed under an earlier
+// commit, and --exact fails. Records that were parked without being run are not listed.
 #ifndef LEAT_JOBS_REPLAY_RERUN_STEPS_H
 #define LEAT_JOBS_REPLAY_RERUN_STEPS_H
 

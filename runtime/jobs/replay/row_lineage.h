@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Row lineage: finds the records that produced a table row by replaying the job, for `leat why`.
+//
+// It takes one more pass for each window or timer on the path to the row.
 #ifndef LEAT_JOBS_REPLAY_ROW_LINEAGE_H
 #define LEAT_JOBS_REPLAY_ROW_LINEAGE_H
 

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Property-based testing of a job: tries fault schedules, and shrinks a failing one (torture.c).
+//
+// Downstream of a changelog or of changes { latest = true }, only the last value of each key is
+// compared. A simulated kill does not load the Lua code again.
+//
+// In a schedule, records are numbered across all files. A kill with too few points left occurs at
+// the end, and a power cut with the seed 1 loses all unsynced data.
 #ifndef LEAT_JOBS_TORTURE_TORTURE_H
 #define LEAT_JOBS_TORTURE_TORTURE_H
 

@@ -11,6 +11,11 @@
 // metatable; that pairs skips; that replaces a field in `with`; that is one of several causes of a
 // nil, or a later argument; that is read from ctx.state, a row, a view or ctx.db:sql; or that goes
 // from a command or an entity's state into an event.
+//
+// `row.phone = v.phone` on every path and `v.phone and v.phone:lower()` count as copies. In a
+// published record, a null is not restored for a single field or by a loop over pairs, and a
+// computed nil is omitted even in a copy. `coalesce` never returns null. An imported event can have
+// a null that no command could produce, and the running job warns if a later event would drop it.
 #ifndef LEAT_PLAN_EFFECTS_MOVED_NULLS_H
 #define LEAT_PLAN_EFFECTS_MOVED_NULLS_H
 

@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the query shell, on an 80x24 terminal and on pipes, and shell completion."""
+"""Tests the query shell, on an 80x24 terminal and on pipes, and shell completion.
+
+A parameter of -p is bound in each statement that uses it, and an error names its line. The
+completion script for zsh must be sourced after compinit.
+"""
 import json
 import math
 import os

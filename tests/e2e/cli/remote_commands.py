@@ -4,6 +4,9 @@
 
 Two servers have the same jobs and records. A command that reads runs both ways on one of them. A
 command that changes something runs with --data on one, and with --http on the other.
+
+With --http, `leat outbox` lists only the loaded jobs that the caller may read. An action needs a
+server that runs the job, and is audited.
 """
 import json
 import re

@@ -1,6 +1,12 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests row counts, a large topology, event topics and the form that sends commands."""
+"""Tests row counts, a large topology, event topics and the form that sends commands.
+
+A row count covers all shards. Counting stops at a million rows, or earlier if it is slow, and is
+repeated every 5 seconds, or every minute from 100,000 rows on. The form sends numbers and times as
+typed. It keeps one idempotency key until other values are sent, New command is pressed, or the page
+is left.
+"""
 
 import json
 import sys

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The console's shell, its shared components, and the Overview page."""
+"""The console's shell, its shared components, and the Overview page.
+
+Statistics are updated once a second while the tab is visible. 64-bit integers are shown exactly,
+and the contents of records as plain text. The help has switches that disable the single-letter
+shortcuts, and that replace the SQL editor with a plain text field.
+"""
 
 import json
 import subprocess

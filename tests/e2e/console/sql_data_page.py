@@ -3,6 +3,12 @@
 """The Data page: statements, named queries, tables, and Live.
 
 LEAT_COMMITS=10000 sets the number of commits in the live query test.
+
+A table, or a named query with `page`, is shown 100 rows at a time, and any other result up to 1,000
+rows. A download has at most 100,000 rows or 16 MiB, unless it is of a named query. A table is
+sorted by its time column, or else by its key, in descending order. The plot of a table whose key
+includes a time has the rows of the current page, and five keys. With shards, the page shows one
+shard's row count, and then the table's total.
 """
 import csv
 import json

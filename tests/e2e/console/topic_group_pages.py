@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""The Topics and Groups pages."""
+"""The Topics and Groups pages.
+
+The Topics page searches the records of leat's own broker. A click on a field name of the selected
+record adds it as a column.
+"""
 import csv
 import json
 import os

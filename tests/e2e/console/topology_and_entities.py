@@ -3,6 +3,9 @@
 """Tests the Topology and Entities pages, and sinks on the Outbox and Parked pages.
 
     topology_and_entities.py --shots DIR     saves screenshots of these pages instead
+
+On an external cluster, a missing topic is dashed only if a job reports waiting for it. A
+materialized view shows the time spent maintaining it since the job started.
 """
 import sys
 from contextlib import contextmanager

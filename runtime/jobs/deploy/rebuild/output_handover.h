@@ -5,6 +5,22 @@
 // This is a snapshot differential in the space of outputs: the old code lists its outputs from its
 // database, the new code lists its own, and the difference by destination and key is queued in the
 // new version's database (engine/deploy/corrections.h). So it does not matter what has changed.
+//
+// A change in place lists only if it changes an output's operators or the declaration of its table.
+// An output that stores a copy of each row is listed from that copy, wherever the rows come from,
+// but only by a rebuild: a `to` that gives a changelog's rows another key, or a sink that remembers
+// the rows of a changelog source. The counts for each output are logged, and are in `corrections`
+// in the JSON of a switch. They stop at 100,000 while the switch waits.
+//
+// A switch waits, and a change in place warns, if a sink sets `id`, or if a shard could delete a
+// key that another has just taken over: it both deletes and adds keys, touches a key that hashes to
+// another shard, or deletes an HTTP path without :$key. Both wait if the new code fails on stored
+// rows, or the old code or its rows cannot be read. If that is accepted, no key is deleted.
+//
+// A correction can repeat a pending change of its key under a new id, with a warning. That needs an
+// output that sets its own key, rows that share an HTTP path, or a view's change that makes an
+// output retract a row. After a parked change, readers may keep the row's old key if the new code
+// moves or drops the row, or if the change is a deletion and the job is rebuilt.
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_HANDOVER_H
 #define LEAT_JOBS_DEPLOY_REBUILD_OUTPUT_HANDOVER_H
 
