@@ -2,6 +2,9 @@
 //
 // Reads a .proto file with its imports from disk. There is no include path as for protoc: an import
 // is looked up in the file's directory and in each directory above it, up to a root.
+//
+// A job's path cannot be absolute or contain "..". `leat produce` and `leat consume` also look in
+// the current directory.
 #ifndef LEAT_SCRIPTS_PROTO_FILES_H
 #define LEAT_SCRIPTS_PROTO_FILES_H
 

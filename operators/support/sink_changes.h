@@ -8,6 +8,15 @@
 // run it. Nothing is then known of a row without state. Its tombstone is sent, since the receiver
 // may have the row. An update that is filtered out sends nothing, or each update of another
 // tenant's row would become a request. The job's status warns of this.
+//
+// If several rows have one address, the receiver gets every change of each, and then again the row
+// with the latest event time, unless that was the last one sent. For a deletion, the old row
+// supplies a header whose expression fails without a row, or reads only fields and would be nil.
+//
+// A switch or rollback sends the difference between the rows of the two versions. If a path passes
+// to another row or key in that difference, the two requests have no order, so the switch waits for
+// a decision. A new version tracks all rows, but does not repair what the receiver has missed while
+// the state was incomplete. That takes removing the stale rows at the receiver, and a backfill.
 #ifndef LEAT_OPERATORS_SUPPORT_SINK_CHANGES_H
 #define LEAT_OPERATORS_SUPPORT_SINK_CHANGES_H
 

@@ -6,6 +6,11 @@
 // The copy replaces what the new version had, so it may be repeated. It has no effect until the
 // file `versions` names the new version, since a version in shadow mode sends nothing. Mirrors are
 // reset, so that the new version copies its mirrored tables whole.
+//
+// The job reads no input during the copy. If the old version stops processing during a rebuild, its
+// sinks wait until the switch. A change that removes or renames a sink, removes its reply topic or
+// changes the key of its rows needs an empty queue. A rebuild that waits for that is `blocked`, and
+// continues by itself.
 #ifndef LEAT_PROJECTIONS_SINKS_SINK_HANDOVER_H
 #define LEAT_PROJECTIONS_SINKS_SINK_HANDOVER_H
 

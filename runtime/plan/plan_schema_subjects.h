@@ -9,6 +9,16 @@
 //
 // A source's fingerprint covers only the fields that the job uses, so other fields can be added or
 // removed without rebuilding the job.
+//
+// The server and `leat plan` look for a subject in the registry first. `leat check`, test, explain,
+// torture and editors use only the directory schemas/. Only a running job registers its outputs'
+// schemas; if the registry rejects one, the job does not start or its reload is refused. An
+// unchanged record keeps its bytes if its source reads the output's subject, or if its id belonged
+// to that subject when the job was loaded.
+//
+// A used field that has left the schema is reported for as long as the job uses it, also after a
+// restart. A nested field counts as gone when its top-level field no longer contains that name at
+// any depth.
 #ifndef LEAT_PLAN_PLAN_SCHEMA_SUBJECTS_H
 #define LEAT_PLAN_PLAN_SCHEMA_SUBJECTS_H
 

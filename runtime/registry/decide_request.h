@@ -7,6 +7,10 @@
 //   `next` is set         check that schema against the subject's jobs, then call again
 //   there are records     write and apply them before sending the reply
 //   neither               send the reply
+//
+// A version cannot be soft-deleted while another references it, or hard-deleted while a
+// soft-deleted one does. Switching to IMPORT needs force=true if there are versions that are not
+// deleted. In that mode a schema is only parsed.
 #ifndef LEAT_REGISTRY_DECIDE_REQUEST_H
 #define LEAT_REGISTRY_DECIDE_REQUEST_H
 

@@ -1,6 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A REST API request and its reply, independent of the HTTP server.
+//
+// The error codes are Confluent's. These report leat's own conditions:
+//
+//   403     a request with Origin or Sec-Fetch-Site is not a GET
+//   421     the Host header is wrong
+//   422     the body is not an object, lacks `schema`, or has an unknown setting
+//   40901   the schema is incompatible with a version or a running job
+//   42201   the schema is invalid, or has too many references
+//   42205   the mode does not allow the operation, or the registry is full
+//   42207   the version has a different id
+//   42209   the schema exceeds 1 MiB, the body 2 MiB, or the list 64 MiB
+//   50001   the topic cannot be written
+//   50002   other changes took more than 10 seconds
+//   503     the registry is disabled, or the server is stopping
+//
+// format=resolved inlines Avro references. format=serialized returns a Protobuf descriptor in
+// base64, without custom options other than Confluent's. In a verbose check, a finding whose
+// `place` points into a field has that `field`, and its `text` without the field as `reason`. The
+// registry's mode READONLY_OVERRIDE overrides the modes of subjects.
 #ifndef LEAT_REGISTRY_SCHEMA_API_REQUEST_H
 #define LEAT_REGISTRY_SCHEMA_API_REQUEST_H
 

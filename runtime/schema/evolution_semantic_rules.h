@@ -12,6 +12,11 @@
 //
 // A field is compared with the newest version that has it. This catches a field that is re-added
 // with another unit, and a change that was forced once does not block later versions.
+//
+// These are only reported too: a changed doc or description, a string that becomes a decimal, and a
+// new default of an optional JSON Schema property. Fields are matched by name or alias, also inside
+// records, arrays, maps and unions. For an external registry, `leat schema check` applies the rules
+// itself to the latest 100 versions, unless the mode is NONE.
 #ifndef LEAT_SCHEMA_EVOLUTION_SEMANTIC_RULES_H
 #define LEAT_SCHEMA_EVOLUTION_SEMANTIC_RULES_H
 

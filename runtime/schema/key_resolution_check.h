@@ -2,6 +2,10 @@
 //
 // Checks that schema resolution has lost no part of a key. A reader drops unknown fields and may
 // map unknown enum symbols to a default. Either would merge different keys.
+//
+// An unknown field that has its default value is accepted, unless an earlier version of the
+// subject, even a deleted one that the job has stored, has another default for it. A rebuild, as by
+// `leat deploy --recompute`, uses the latest schema, and so processes the parked keys.
 #ifndef LEAT_SCHEMA_KEY_RESOLUTION_CHECK_H
 #define LEAT_SCHEMA_KEY_RESOLUTION_CHECK_H
 

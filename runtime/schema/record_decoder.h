@@ -6,6 +6,10 @@
 //
 // A decoder belongs to one thread. Its views are valid as long as the record's bytes, the arena and
 // the decoder are.
+//
+// A record without a schema id, a truncated one, or one with trailing bytes fails with the class
+// `decode`. The class is `schema` for an unknown id, an invalid JSON Schema value, an unknown enum
+// symbol or union branch in a field that the job accesses, and a missing field without a default.
 #ifndef LEAT_SCHEMA_RECORD_DECODER_H
 #define LEAT_SCHEMA_RECORD_DECODER_H
 

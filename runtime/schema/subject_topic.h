@@ -2,6 +2,9 @@
 //
 // The topic name strategy of schema registries: TOPIC-key and TOPIC-value belong to TOPIC. A
 // subject outside the default context has the context as a prefix: ":.eu:TOPIC-value".
+//
+// A tool that knows only the topic uses the default context if that has one of the topic's
+// subjects, if no context has one, or if the registry's user may not list subjects.
 #ifndef LEAT_SCHEMA_SUBJECT_TOPIC_H
 #define LEAT_SCHEMA_SUBJECT_TOPIC_H
 

@@ -3,6 +3,11 @@
 // Broker-side schema validation of a client's batch (schema_validation_hook.h). Validation runs on
 // the event loop, and pauses during a remote registry lookup or when it would delay other clients.
 // Only the position in the batch is kept during a pause.
+//
+// From Produce version 8, a response has the index and the reason for up to 100 invalid records. A
+// batch waits up to 5 s for a lookup, and later requests of its connection wait with it. A deletion
+// in an external registry takes effect after about ten seconds. For an external Kafka cluster, leat
+// only passes the settings on when it creates a topic, and Apache Kafka rejects them.
 #ifndef LEAT_BROKER_API_SCHEMA_VALIDATION_H
 #define LEAT_BROKER_API_SCHEMA_VALIDATION_H
 

@@ -9,6 +9,9 @@
 //                 conflicts: nothing is written
 //
 // The import writes only what differs, so a rerun changes nothing or completes an interrupted run.
+//
+// An Avro or JSON Schema that leat cannot parse fails the import. Such a Protobuf schema is stored
+// as it is: clients can fetch it, but jobs cannot use it, and `leat schema pull` skips it.
 #include "runtime/cli/schema/cmd_schema.h"
 
 #include "runtime/cli/schema/registry_dump.h"

@@ -7,6 +7,11 @@
 //   the file is on disk and registered       that version
 //   the file is on disk and not registered   register: a new version; check: an error
 //   the file is not on disk                  the version referred to so far, or else the latest
+//
+// Imported files are looked up in FILE.refs/ and in each directory of the file's path. An import
+// stays registered even if the importing file is then refused. A reference may replace a built-in
+// file (schema/protobuf/pb_builtin_files.c). `leat schema diff`, and check without a registry, use
+// the files on disk.
 #include "runtime/base/limits.h"
 #include "runtime/cli/schema/cmd_schema.h"
 #include "runtime/cli/term/terminal.h"

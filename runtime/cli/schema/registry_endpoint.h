@@ -9,6 +9,9 @@
 //   4. `registry = URL` in ./leat.lua, without its credentials, unless a server was specified
 //
 // No registry is guessed when --brokers or --http names a server on another machine.
+//
+// Source 4 omits the credentials so that a downloaded leat.lua cannot send a file's contents
+// anywhere.
 #ifndef LEAT_CLI_SCHEMA_REGISTRY_ENDPOINT_H
 #define LEAT_CLI_SCHEMA_REGISTRY_ENDPOINT_H
 

@@ -17,6 +17,10 @@
 // A request cannot be rendered if the new code reads $old and the delivery lacks it: $old is stored
 // only for deletions and for code that reads it. A delivery that gets another key keeps its place
 // in the order of the old one, under which its reply is published too.
+//
+// If a request cannot be rendered, the command fails with the reason, and changes none of the
+// records that it has submitted together. The message of a parked delivery says if the current code
+// would build another request. `leat dlq show --json` has the queued one in `request`.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Formats a sink's response: as the record of a reply topic, or as the message of a dead letter.
+//
+// To fit the topic's max.message.bytes, `request`, `body` and `headers` become null in that order.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_REPLY_H
 #define LEAT_ENGINE_SINKS_DELIVERY_REPLY_H
 

@@ -16,6 +16,9 @@
 //
 // A replicated job sends a row only after its commit is confirmed. It also stops sending while any
 // commit stays unconfirmed for long, since another process may have taken over.
+//
+// A stopped job sends nothing. `leat run --until end` waits for retries, and fails if a paused sink
+// has deliveries queued.
 #ifndef LEAT_ENGINE_SINKS_JOB_SINKS_H
 #define LEAT_ENGINE_SINKS_JOB_SINKS_H
 

@@ -33,6 +33,9 @@
 // Invariants: a key has at most one request in flight, and no delivery is sent before the earlier
 // ones of its key are done. Nothing waits for a result to be stored, so after a crash the last
 // deliveries of a key may repeat, in order.
+//
+// Each delay has 20% jitter. A batch that gets a status in `accept` is bisected like a rejected
+// one. A retried dead letter waits like any other delivery during a 429 or an outage.
 #ifndef LEAT_ENGINE_SINKS_SCHEDULER_H
 #define LEAT_ENGINE_SINKS_SCHEDULER_H
 

@@ -11,6 +11,25 @@
 //
 // A named type is a single node however often it is used, and may be recursive. Every traversal
 // must therefore track visited nodes or have a step budget.
+//
+// If the whole schema is "bytes", a value follows its id without Avro's length, as Confluent's
+// serializers write it. Malformed bytes fail a record even in a field that the job skips, whereas
+// invalid UTF-8 matters only in a field that it reads. A decimal of more than 38 digits fails it if
+// the job uses or writes the field.
+//
+// In a union, resolution prefers the branch with the same type and name to the first that allows a
+// promotion. The writer prefers branches of the value's own kind, and a record with exactly the
+// value's fields to other records and maps.
+//
+// A compatibility finding has the place in the reader's schema and one of the rules `no default`,
+// `type`, `union branch`, `enum symbols`, `fixed size` and `name`. The last also covers a field
+// whose name and aliases match two of the writer's. One difference from Apache Avro 1.12.1 is
+// known: Java ignores the aliases of the fields of a record that has moved to another namespace.
+//
+// A new schema needs well-formed names, and defaults that match their types; a union's default may
+// match any branch. One that another registry has accepted only has to parse, and a default that
+// does not match is not used. The canonical text is that of Java's Schema.toString(), so the order
+// of Avro's own attributes is not significant, but docs, defaults, aliases and properties are.
 #ifndef LEAT_SCHEMA_AVRO_AVRO_H
 #define LEAT_SCHEMA_AVRO_AVRO_H
 

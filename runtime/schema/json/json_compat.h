@@ -6,6 +6,18 @@
 // pair are compared (json_compat_keywords.c). The rules are in docs/rules/json-schema.md.
 //
 // In the three json_compat files, `r` comes from the reader's schema and `w` from the writer's.
+//
+// Branches are matched one to one, in any order, and keywords of different kinds count as parts of
+// an allOf. A finding's place is given as if every $ref were expanded. A property that only one
+// version declares is compared with the schema that covers its name in the other: that of
+// patternProperties, additionalProperties or unevaluatedProperties.
+//
+// Where Confluent's registry and Karapace disagree, this follows Confluent. Unlike Confluent, it
+// follows a $ref to another $ref, compares limits at full precision, compares draft 4's
+// "exclusiveMaximum": true, allows adding a minimum length or count of 0, and compares a $ref
+// inside unevaluatedProperties or unevaluatedItems as a string. Its lenient policy also allows
+// changing const to an enum with that value, exclusiveMinimum to minimum and the like, and making a
+// typed enum a branch of an anyOf, as Pydantic's Optional does.
 #ifndef LEAT_SCHEMA_JSON_JSON_COMPAT_H
 #define LEAT_SCHEMA_JSON_JSON_COMPAT_H
 

@@ -2,6 +2,9 @@
 //
 // $ref resolution, the first phase of parsing: locates every subschema (a "site") in a schema and
 // in the schemas that it references. Nothing is ever fetched: a URI is only an identifier.
+//
+// A $ref finds a site of the same document by a JSON Pointer, an $id or an anchor, and a referenced
+// schema by its name in `references` or by its $id.
 #ifndef LEAT_SCHEMA_JSON_JSON_REFS_H
 #define LEAT_SCHEMA_JSON_JSON_REFS_H
 

@@ -2,6 +2,10 @@
 //
 // JSON Schema validation. An unsupported keyword never rejects a value, not even inside `not` or
 // `oneOf`.
+//
+// If only a record's own schema has such a keyword, the record is validated against the job's
+// schema instead. Of duplicate field names, the last is used. A field of the wrong type that the
+// job is not known to use fails only when it is accessed.
 #ifndef LEAT_SCHEMA_JSON_JSON_VALIDATE_H
 #define LEAT_SCHEMA_JSON_JSON_VALIDATE_H
 

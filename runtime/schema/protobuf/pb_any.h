@@ -8,6 +8,8 @@
 //   nil, or unchanged   any                 value
 //   changed, or new     nil, or unchanged   unpacked
 //   changed, or new     changed, or new     value if both give the same bytes; otherwise an error
+//
+// A payload that is not a valid message of its type parks the record.
 #ifndef LEAT_SCHEMA_PROTOBUF_PB_ANY_H
 #define LEAT_SCHEMA_PROTOBUF_PB_ANY_H
 

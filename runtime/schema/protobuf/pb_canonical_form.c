@@ -4,6 +4,11 @@
 // and with the declarations of each kind together. The normalized form also sorts imports, options,
 // fields and enum values, qualifies type names, and spells every map as `map<K, V>`. Messages are
 // never sorted, because records refer to them by position.
+//
+// Normalizing sorts imports, options, fields and enum values, and qualifies type names. Messages
+// keep their order, because a record names its message by position. A FileDescriptorProto in base64
+// is stored as text, and matches a registered text if the normalized forms and message positions
+// are equal. The text is not always identical to Confluent's, so GUIDs can differ.
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>

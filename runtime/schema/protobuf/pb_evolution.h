@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What comparing versions of a .proto file needs beyond the field tree, which has only one message.
+//
+// Unlike Confluent's registry, the check also compares proto2 groups. An imported message is
+// compared if a field uses it. The rule `presence` only reports: it names a field that is no longer
+// repeated, or whose absence starts or stops reading as nil.
 #ifndef LEAT_SCHEMA_PROTOBUF_PB_EVOLUTION_H
 #define LEAT_SCHEMA_PROTOBUF_PB_EVOLUTION_H
 

@@ -2,6 +2,9 @@
 //
 // The steps from .proto text to a schema, and the schema_ops that work on whole files. Private to
 // this directory.
+//
+// Without libprotobuf, the registry still serves its Protobuf schemas as text, but rejects new
+// ones.
 #ifndef LEAT_SCHEMA_PROTOBUF_PB_PARSER_H
 #define LEAT_SCHEMA_PROTOBUF_PB_PARSER_H
 

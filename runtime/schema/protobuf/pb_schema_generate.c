@@ -5,6 +5,8 @@
 // A declared type has no field order and no history, so a field's number is a hash of its name.
 // Adding or removing a field then never changes the number of another. The hash is part of the
 // stored records and must not change.
+//
+// Field numbers are between 20,000 and 33,554,431.
 #include <ctype.h>
 
 #include "runtime/base/buf.h"

@@ -6,6 +6,9 @@
 //   listen   call after binding all other ports, so that the default port takes none of them
 //   stop     closes the port, and waits for the requests in progress
 //   free     call after the jobs have ended, and before the broker is freed
+//
+// If the default port is taken, a free one is used, which /status, admin.json and the ready file
+// show. Any address but loopback needs TLS and authentication, even with --insecure.
 #ifndef LEAT_SERVER_REGISTRY_EMBEDDED_SCHEMA_REGISTRY_H
 #define LEAT_SERVER_REGISTRY_EMBEDDED_SCHEMA_REGISTRY_H
 

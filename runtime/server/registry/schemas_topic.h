@@ -17,6 +17,8 @@
 //
 // In a cluster only the leader has the image, and a change succeeds once the high watermark covers
 // it. If its outcome is unknown, the image is discarded, and read again when the log's end is safe.
+//
+// A client's write to the reserved topic fails with TOPIC_AUTHORIZATION_FAILED.
 #ifndef LEAT_SERVER_REGISTRY_SCHEMAS_TOPIC_H
 #define LEAT_SERVER_REGISTRY_SCHEMAS_TOPIC_H
 

@@ -3,6 +3,16 @@
 // The state of one attempt at a batch, shared by batch_writer.c, row_trials.c and row_isolation.c.
 //
 // While rejected rows are being parked in the job database, the PostgreSQL transaction stays open.
+//
+// A batch writes the deletions, from the last mirror to the first, then the upserts, then the
+// appends. A mirror's row is parked if a trigger skips its change, changes its key, sets a mirrored
+// column, or marks it instead of deleting it. If a deferred trigger writes to a mirror, the batch
+// is repeated row by row, with all constraints immediate, to check the result.
+//
+// Rows that swap unique values first free the old ones. They are deleted, or set to NULL or a
+// placeholder if the table has other columns, rules or references to it. Unless the constraint is
+// deferrable, they are parked if the table has triggers, if a foreign key references the column, or
+// if a constraint rejects the placeholder.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_BATCH_WRITER_H
 #define LEAT_CONNECT_POSTGRES_SINK_BATCH_WRITER_H
 

@@ -7,6 +7,12 @@
 // its kind and to the column's, and the value must survive that round trip. A converted time has
 // an offset, so it does not depend on the session's time zone. A value must also have a plain
 // spelling (plain_spelling.h); without RULE_PLAIN_SPELLINGS, any other is only reported.
+//
+// The checks apply to a job's text, json and any columns, also inside a domain, an array or a
+// range. They reject a string longer than varchar(n) or char(n), even if only spaces would be cut;
+// a number that numeric(p,s), money or a float would round; a lost fraction or field of a time or
+// interval; a date with a time other than midnight; a `time` with an offset other than zero; and a
+// key with nanoseconds. The fields of a composite type are not checked, which the sink logs.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
 #define LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
 

@@ -11,6 +11,9 @@
 //   otherwise                                             CLAIM_CONTINUE
 //
 // A `leat outbox accept` that applies (engine/sink_feed.h) turns every verdict into CLAIM_RESET.
+//
+// A restored or recreated job database looks the same as a second copy of the job that has written.
+// When an accept takes over another job's mirror, that job's sink waits in turn.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_CLAIM_RULES_H
 #define LEAT_CONNECT_POSTGRES_SINK_CLAIM_RULES_H
 

@@ -20,6 +20,14 @@
 // After a restart, mirrors count as not compared until the sink has connected and read the row. A
 // repair is dropped if the drift has changed since the user saw it. It needs a running sink, and
 // overrides no conflict that waits for `leat outbox accept`.
+//
+// `leat verify` asks the server to compare, and never connects to PostgreSQL itself. A mirror that
+// differs or was not compared is no damage to the data directory, so by default it does not fail
+// that command.
+//
+// A comparison gets 5% of the sink's time, or half while a command waits. Pending changes and
+// parked rows are not differences, but a skipped row is. A change that is made during a comparison
+// may be found only by the next one.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 #define LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 

@@ -12,6 +12,12 @@
 // An action is repairable if it can only change values that this sink mirrors, also through further
 // actions. When no order of the rows avoids it, the batch is written as a repair: the guards of the
 // repairable actions are off, and their tables are resynced in the same transaction.
+//
+// Parents are upserted before children, and deletions follow, so an action usually finds no rows.
+// After a repair, a row whose parent the job no longer has is parked, and stays as the action left
+// it. ON UPDATE CASCADE may change the application's references, unless another key's ON UPDATE
+// action depends on those columns. The guard needs SELECT on the referencing columns, and BYPASSRLS
+// if their table has row-level security.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_REFERENTIAL_ACTIONS_H
 #define LEAT_CONNECT_POSTGRES_SINK_REFERENTIAL_ACTIONS_H
 

@@ -2,6 +2,16 @@
 //
 // The rows of one PostgreSQL transaction: all that a snapshot of the job database has beyond the
 // progress row.
+//
+// A mirror is resynced for its first load, a repair, a change of the job's operators or tables, a
+// switch or rollback, a recreated or altered table or column, and a commit that changes more keys
+// than fit into 32 MiB. A view is also resynced when a time zone's rules have changed, and a plain
+// view that may use a zone at each start. A row whose deletion a foreign key or trigger prevents is
+// parked.
+//
+// A mirror is refilled if it or a partition was truncated or rewritten, if a partition was detached
+// or dropped, or if it is unlogged and PostgreSQL has restarted, even while leat was stopped.
+// Unlike a resync, that leaves rows with other keys in place, except for a plain view.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_ROW_BATCH_H
 #define LEAT_CONNECT_POSTGRES_SINK_ROW_BATCH_H
 

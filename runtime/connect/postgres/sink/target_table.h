@@ -4,6 +4,16 @@
 //
 // Missing tables and columns are created. Nothing is dropped or retyped. Any other difference that
 // would lose or reject data is LEAT_ESCHEMA, whose message has the statement that fixes it.
+//
+// A table is checked again in the first transaction after it has changed, or within 5 s if the sink
+// is idle. That includes its partitions, triggers and rules. The sink also waits for these: a
+// mirror with a rule on insert or update; an append with a delivery_id and a rule that ON CONFLICT
+// does not allow; a NOT NULL column without a default that the job does not write; a generated
+// column that it writes, or a GENERATED ALWAYS identity that it updates; an append to unlogged
+// storage or a foreign partition.
+//
+// A column with a sequence takes a value only for a new row, but a transaction with rejected rows
+// leaves gaps. A row of a materialized view is parked while a column of its key is NULL.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_TARGET_TABLE_H
 #define LEAT_CONNECT_POSTGRES_SINK_TARGET_TABLE_H
 
