@@ -126,7 +126,9 @@ const struct http_route route_health_jobs = {
     .path = "/healthz/jobs",
     .name = "get_health_of_jobs",
     .summary = "Returns 503 when a job has stopped, cannot publish, has lost its owner or cannot "
-               "continue, on whichever node or process it runs. "
+               "continue, on whichever node or process it runs. A missing leader counts after "
+               "5 s, commits that are not replicated after 10 s, and a job that waits or has "
+               "no owner after a minute. "
                "For a caller without credentials on a server that requires them, the "
                "response may be a second old.",
     .unversioned = true,
@@ -139,7 +141,14 @@ const struct http_route route_health_serving = {
     .name = "get_serving",
     .summary = "Returns 200 only while this node or process can serve requests. It is the check "
                "for load balancers. "
-               "Like /readyz, it needs no worker thread.",
+               "Like /readyz, it needs no worker thread. "
+               "A 503 names the server's `state`, which /v1/status and "
+               "/v1/nodes also show: starting, stopping, stalled (a write has hung "
+               "for 10 s, or a follower cannot store metadata), catching-up (a "
+               "follower lacks metadata), cut-off (it reaches no leader, no "
+               "external Kafka cluster, or no process that runs a job) or "
+               "clock-skew. A follower serves by forwarding, even while it still "
+               "copies records.",
     .handle = show_state,
     .try_async = show_state_at_once,
     .arg = (const bool[NODE_STATES]){[NODE_SERVING] = true},
@@ -150,6 +159,9 @@ const struct http_route route_health_stoppable = {
     .path = "/healthz/stoppable",
     .name = "get_stoppable",
     .summary = "Returns 200 if writes and jobs would continue without this node or process. "
+               "A node must serve, and a majority must be in sync and serve without it. "
+               "With --replicate, another serving process must run each job and shard, or "
+               "have a current copy of it. "
                "For a caller without credentials on a server that requires them, the "
                "response may be a second old.",
     .handle = show_stoppable,

@@ -40,7 +40,20 @@ const struct http_route route_status = {
                "cluster adds `nodes`, with its `node` number and `role`, the `leader`, "
                "its `epoch`, the `count` of nodes, how many are `in_sync`, "
                "`tolerated_failures`, and the time of the last forced recovery "
-               "(`recovered`); each is null if unknown.",
+               "(`recovered`); each is null if unknown. "
+               "The entry of a replicated job has `replication`, with its `owner` "
+               "(a peer address, or null) and its `processes`, this one first. "
+               "Each has its address (`peer`) and `role`: starting, standby, "
+               "taking-over, owner, handing-over, deposed or stopped. `reason` and "
+               "`why` are the code and the text of why it waits or has stopped, "
+               "and `warning` says that it may not truncate the state log, or why "
+               "its copy was rebuilt. `takeovers` counts how often it has become "
+               "the owner since it started, and `file_differs` is whether its job "
+               "file differs from the deployed code. A standby has `caught_up` and "
+               "`standby_lag_ms`, the time since it had all of the log; both are "
+               "null without a copy. The owner has `unconfirmed_ms`, "
+               "`unconfirmed_bytes` and `state_log_bytes`, and if it is another "
+               "process, its own entry as `status`.",
     .quick = true,
     .handle = status_show,
 };

@@ -169,7 +169,11 @@ static const struct server_setting rows[] = {
     {read_peers, IN(nodes),
      .term = {"nodes.peers", "string[]",
               .about = "The addresses of a cluster's nodes, at least three and including this "
-                       "one. The default port is 9094. `--peer` replaces the list.",
+                       "one. The default port is 9094. `--peer` replaces the list. "
+                       "A node finds its own entry by the addresses of its machine. The "
+                       "first start waits until all peers answer; meanwhile `leat nodes "
+                       "status` names the missing ones and exits with 3, and systemd "
+                       "counts the service as starting. Later starts need no other node.",
               .example = "nodes = { peers = { \"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\" } }"}},
     {settings_read_text, IN(nodes.rack),
      .term = {"nodes.rack", "string",
@@ -195,12 +199,18 @@ static const struct server_setting rows[] = {
               .example = "nodes = { hold_level = true }"}},
     {settings_read_text, IN(nodes.listen),
      .term = {"nodes.listen", "string",
-              .about = "The address of the peer port. `--peer-listen` overrides it.",
+              .about = "The address of the peer port. `--peer-listen` overrides it. "
+                       "The default port is 9094, or with `--replicate` any free port if "
+                       "that is taken. If several nodes share a machine, it selects the "
+                       "node's entry of `peers`.",
               .example = "nodes = { listen = \"127.0.0.1:9094\" }"}},
     {settings_read_text, IN(nodes.advertise),
      .term = {"nodes.advertise", "string",
               .about = "The host, or host and port, at which the other processes reach the peer "
-                       "port. `--peer-advertise` overrides it.",
+                       "port. `--peer-advertise` overrides it. "
+                       "With `--replicate`, the default is the address on the route to the "
+                       "first Kafka broker. In a container, it names the node's entry of "
+                       "`peers`.",
               .example = "nodes = { advertise = \"leat-1.example\" }"}},
     {settings_read_path, IN(nodes.secret_file),
      .term = {"nodes.secret", "string",
@@ -227,7 +237,10 @@ static const struct server_setting rows[] = {
                   "nodes = { tls = { cert = \"a.pem\", key = \"a.key\", ca = \"ca.pem\" } }"}},
     {settings_read_path, offsetof(struct tls_files, revoked),
      .term = {"nodes.tls.revoked", "string",
-              .about = "The PEM file with the revocation lists of the authorities in `ca`.",
+              .about = "The PEM file with the revocation lists of the authorities in `ca`. "
+                       "A peer whose certificate or intermediate authority is listed is "
+                       "refused, and its open connections end with their next message. The "
+                       "peer port's files are reloaded like those of other listeners.",
               .example = "nodes = { tls = { cert = \"a.pem\", key = \"a.key\", ca = \"ca.pem\", "
                          "revoked = \"revoked.pem\" } }"}},
 };

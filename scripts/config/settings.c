@@ -609,7 +609,10 @@ static const struct server_setting known[] = {
     {read_negated, IN(kafka.never_create),
      .term = {"kafka.create", "boolean",
               .about = "Whether leat creates missing output topics and those in "
-                       "`topics`. The default is `true`.",
+                       "`topics`. The default is `true`. "
+                       "With `false`, a job waits for them. It also waits at its start for "
+                       "a topic that was deleted after it had published there, unless "
+                       "`topics` lists it.",
               .example = "kafka = { create = false }"}},
 };
 

@@ -164,7 +164,12 @@ const struct http_route route_job_versions = {
     .scope = SCOPE_READ,
     .permission = PERMIT_READ_JOB,
     .summary = "The running version, the retained versions, and the one that is being built, with "
-               "its progress and examples of outputs and rows that would differ.",
+               "its progress and examples of outputs and rows that would differ. "
+               "A shard that is ready to switch stays `building` while it waits "
+               "for another, whose `shard` and `state` are in `rebuild.waits_for`: "
+               "building, unknown (no owner responds), lacking (it builds other "
+               "code or none, so repeat the command), held, blocked or stopped. "
+               "The states ready, switched and abstains delay nothing.",
     .handle = get_versions,
 };
 

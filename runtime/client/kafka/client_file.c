@@ -2,6 +2,9 @@
 //
 // Values are literal apart from surrounding whitespace, since a password may contain a backslash or
 // a #. Only Java's sasl.jaas.config may continue on the next line after a backslash.
+//
+// A comment begins with # or !. sasl.jaas.config is supported for PLAIN and SCRAM if it has only a
+// user name and a password. Properties for serializers and for a schema registry are ignored.
 #include "runtime/client/kafka/client_file.h"
 
 #include <errno.h>

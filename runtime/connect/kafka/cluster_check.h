@@ -3,6 +3,10 @@
 // Preflight check of a job against an external cluster: its topics, their settings and its
 // permissions. Safe while the job runs, since it uses neither the job's transactional id nor its
 // offsets.
+//
+// It warns of output topics with one replica, min.insync.replicas=1 or unclean leader election.
+// Without DescribeConfigs it cannot see the last two, and leat assumes a retention of one week.
+// With at-least-once delivery, Write is not tested. Counts of records are derived from offsets.
 #ifndef LEAT_CONNECT_KAFKA_CLUSTER_CHECK_H
 #define LEAT_CONNECT_KAFKA_CLUSTER_CHECK_H
 

@@ -24,6 +24,9 @@
 // A shard that retries, as after a full disk, is unable only in spells. Those add up to the delay.
 // Members that each hold the shard that only the other can run must not leave together, or they
 // would get the same assignment again. So the member of the lowest rank stays a little longer.
+//
+// A process with --standby joins only once its copies of all the job's shards have caught up. One
+// without that option joins at once.
 #ifndef LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 #define LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 

@@ -17,6 +17,9 @@
 //                                              suspect, if the rejection names no partition
 //   suspect   with those of its topic only     rejected, after a rejection; else healthy
 //   rejected  likewise, after its backoff      rejected, with twice the backoff
+//
+// A transaction has about 100,000 records or 32 MiB, or as much as the cluster accepts in a quarter
+// of transaction.timeout.ms if that is less. About 64 MiB of pending records are kept in memory.
 #ifndef LEAT_CONNECT_KAFKA_SEND_QUEUE_H
 #define LEAT_CONNECT_KAFKA_SEND_QUEUE_H
 

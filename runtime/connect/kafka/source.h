@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The topics of an external cluster as a job's source. See source.c.
+//
+// A job opens up to three connections to each broker. While the cluster does not respond, a lag of
+// 0 is shown as unknown. `--until end` asks the brokers once more before it exits.
 #ifndef LEAT_CONNECT_KAFKA_SOURCE_H
 #define LEAT_CONNECT_KAFKA_SOURCE_H
 

@@ -2,6 +2,8 @@
 //
 // A read_committed consumer of one partition of a state topic. It joins no group and reads from the
 // partition's leader, because a follower may lack the newest records. It belongs to one thread.
+//
+// The reader fetches from the partition's leader, even with client.rack.
 #ifndef LEAT_CONNECT_KAFKA_STATE_TOPIC_READER_H
 #define LEAT_CONNECT_KAFKA_STATE_TOPIC_READER_H
 

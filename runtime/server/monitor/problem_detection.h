@@ -9,6 +9,18 @@
 //   no                yes         starts now, and is reported at once or after its kind's delay
 //   yes               yes         keeps its start time, and is reported once the delay has passed
 //   yes               no          is removed
+//
+// These problems are outages, which fail /healthz/jobs:
+//
+//   job-stopped, cluster-unreachable   at once
+//   no-leader                          after 5 s, unless the leader works and only this node's disk
+//                                      has failed
+//   job-waiting, no-owner              after a minute
+//   records-removed                    for a job, but not for a consumer group
+//   outbox-old                         as soon as the job cannot publish, 10 s before it is listed
+//   replication-slow                   if a job's commits have waited for 10 s
+//   disk-failing, disk-full,           if writes hang or fail on a single server, on the leader, or
+//   partition-damaged, node-stalled    in a process that runs a job
 #ifndef LEAT_SERVER_MONITOR_PROBLEM_DETECTION_H
 #define LEAT_SERVER_MONITOR_PROBLEM_DETECTION_H
 

@@ -169,6 +169,8 @@ def tool(node, line, *patterns):
 
 
 def run_tools():
+    # A node that is out of sync is listed as an offline replica instead of a broker, so admin tools
+    # keep working while it is down.
     with Cluster() as cluster:
         leader, (asked, other) = cluster.leader(), cluster.followers()
         tool(asked, "topics --create --topic t --partitions 2 --replication-factor 3")

@@ -231,6 +231,7 @@ class DamagedCopies(FlippedBits, ClusterJobCase):
                 self.victim, "backup", backups, code=None).err)
 
     def test_query_and_replay_warn_that_a_killed_owners_copy_is_not_compared(self):
+        # They give the same warning if the server does not respond within 5 s.
         self.start()
         self.own_the_row()
         self.victim.kill()

@@ -78,6 +78,9 @@ class Follower(ClusterJobCase):
                          tested | set(WITHOUT_JOB_STATE))
 
     def test_commands_give_the_leaders_answer_or_name_the_leader(self):
+        # On a follower, plan and why need --http. backup, replay, and the shell, --live and --at of
+        # query are refused. user, acl and token need a running node. With auth or TLS, Kafka
+        # requests of up to 32 MiB are relayed, if the peer port has a secret or certificates.
         leader = self.create(settings="return { sql = true }").start().leader()
         follower = self.cluster.followers()[0]
         self.send(leader, 1, 2)

@@ -309,6 +309,8 @@ class Takeovers(ClusterJobCase):
 
 class Requests(ClusterJobCase):
     def test_routes_go_to_the_leader_except_those_about_the_node(self):
+        # A follower itself answers only probes, metrics, the status with its events and history,
+        # /openapi.json, the console's files and sessions, and the pause of a backup.
         leader = self.create().start().leader()
         follower = self.cluster.followers()[0]
         created = follower.request("POST", "/v1/topics", {"topic": "new", "partitions": 1})

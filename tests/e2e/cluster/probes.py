@@ -199,6 +199,10 @@ class StaleMetadata(Case):
         return late.start(), token
 
     def test_a_node_asks_for_a_retry_until_it_has_caught_up(self):
+        # A node that may lack the newest users, tokens or ACLs accepts the credentials that it
+        # knows, but forwards a request only after it has applied the leader's changes to them.
+        # Where it would refuse a caller, it responds with 503 and Retry-After, or closes a Kafka
+        # connection, so that the client tries again.
         late, token = self.given_a_node_that_lacks_the_credentials()
         self.assertEqual(self.verdicts(late, token, "a password"), ([503] * 4, None))
         self.assertEqual(late.get("/v1/topics").status, 401)

@@ -18,6 +18,8 @@ class ThreeNodes(Purges, unittest.TestCase):
     nodes = 3
 
     def test_a_node_returns_after_the_purge_and_leads(self):
+        # Of a partition that has ever been purged, a node deletes the records that it discards,
+        # instead of moving them to damaged/ or to *.truncated.
         for leader in runner.size([0], [0, 1]):
             with self.subTest(was_leader=leader == 0), Scenario(3) as s:
                 s.start(leader).spread()

@@ -135,6 +135,8 @@ class LackingNodes(ClusterJobCase):
         self.expect_handover(node)
 
     def test_a_secret_may_go_and_return(self):
+        # A leader that lacks a secret or a PostgreSQL address hands over after about five seconds,
+        # and only to an in-sync node on which no other job would fare worse.
         leader, _ = self.begin()
         Path(leader.folder, "crm.secret").unlink()
         self.until("another node leads", lambda: self.cluster.leader() is not leader)

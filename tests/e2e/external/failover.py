@@ -146,6 +146,7 @@ class Deploying(FailoverCase):
 
     @session_expires
     def test_a_new_process_takes_over_while_the_schema_registry_is_down(self):
+        # Until a new process has the schemas or the deployed code, unknown paths get 503.
         registry = self.enterContext(Server())
         schema = {"type": "record", "name": "Move", "fields": [{"name": "n", "type": "long"}]}
         url = f"http://{registry.registry}"
@@ -419,6 +420,8 @@ class Versions(FailoverCase):
         self.until("both versions have published all", lambda: self.published() == [1, 2, 1, 2])
 
     def test_a_version_that_starts_at_once_is_refused_while_outputs_are_stuck(self):
+        # The old version gets 2 s plus three times kafka.every, and at most 15 s. Then it
+        # continues, and `leat reload` fails, whereas a start or SIGHUP keeps trying.
         owner = self.group.start()
         self.send(1)
         self.expect(owner)
@@ -451,6 +454,8 @@ class Versions(FailoverCase):
 class Actions(FailoverCase):
     @session_expires
     def test_an_action_just_after_a_takeover_waits_for_the_job(self):
+        # An action waits up to 10 s for the job to be ready, and a deployment 5 s for the next
+        # owner.
         owner, standby = self.pair()
         self.send(-1)
         self.until("it is parked", lambda: self.query(standby, "/v1/parked?job=sums")["items"])

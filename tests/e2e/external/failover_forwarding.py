@@ -140,6 +140,8 @@ class Forwarding(unittest.TestCase):
         until("the standby answers", lambda: other.get("/totals/a%2Fb").status == 200)
 
     def test_tokens_work_through_a_secret_under_landlock(self):
+        # An owner with auth also refuses the anonymous callers that a process without auth
+        # forwards.
         files = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-peers-")))
         for name in ("secret", "tokens"):
             (files / name).mkdir()

@@ -67,6 +67,9 @@ class Quick(Case):
         self.stops(process, "exists on one machine only", "unreplicated `leat serve --kafka`")
 
     def test_commands_on_a_standby_and_without_a_server(self):
+        # Beside a standby, plan and why need --http. Beside a process that does not list the job,
+        # plan with --kafka and --replicate refuses a job that has a state log. Without a data
+        # directory it only warns, so that permissions can be checked from any machine.
         owner, standby = self.pair()
         self.send(-1)
         self.query(owner)
@@ -87,6 +90,8 @@ class Quick(Case):
         self.command(owner, "dlq", "skip", "sums", "1", "--reason", "a test")
 
     def test_lists_and_decisions_on_a_standby_are_forwarded(self):
+        # Beside a standby and without --http, dlq prints the fields of the HTTP API and accepts the
+        # ids of resolved records. outbox acts on topics only if the job reports that it is blocked.
         owner, standby = self.pair()
         self.send(-1)
         self.query(owner)

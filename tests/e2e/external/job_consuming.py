@@ -170,6 +170,8 @@ def compaction_took_the_last_record(r: Rig) -> None:
 
 @among(SHARED)
 def compaction_took_unread_records(r: Rig) -> None:
+    # Transactions leave gaps in the offsets too, so the job warns only if it starts and finds a gap
+    # from its last record to beyond its position.
     r.create(1, {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0})
     r.send(range(5))
     r.start()

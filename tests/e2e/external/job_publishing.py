@@ -345,6 +345,7 @@ class Publishing(unittest.TestCase):
         self.assertEqual(self.values_up_to(2), [2])
 
     def test_rows_for_a_deleted_output_can_be_sent_after_a_restart(self) -> None:
+        # `leat outbox send`, `drop` and `accept` recreate the topic with the cluster's defaults.
         server = self.server()
         self.cluster.delete(self.output)
         self.send([1])

@@ -416,6 +416,7 @@ class OlderFiles(FailoverCase):
         self.assertIn("replaces revision 2, which came from `leat deploy`", self.process.trace())
 
     def test_a_module_counts_while_the_file_is_the_deployed_code(self):
+        # An edit of only comments or white space follows the same rule.
         self.begin()
         for n, restarts in (10, True), (20, False):
             self.change("lib/shared.lua", f"return {n}", restarts)

@@ -135,6 +135,8 @@ class Files(unittest.TestCase):
 
 class Check(Files):
     def test_jobs_that_group_by_the_partition_key_are_accepted(self):
+        # The declared field is followed through select, set, joins and the results of aggregates,
+        # and text() of it or of $key counts as the key too.
         done = self.leat("check", *(PLAIN + job for job in ACCEPTED))
         self.assertEqual(done.out.count("2 shards, keys hashed with murmur2"), len(ACCEPTED))
         self.assertNotIn("with shards,", done.out.replace("only with shards,", ""))
@@ -167,6 +169,8 @@ class Check(Files):
             self.assertEqual("one shard may delete" in out, is_warned, rest)
 
     def test_a_changelog_that_only_fills_a_table_is_read_whole(self):
+        # A changelog is split instead if something from it is published to a topic, if it meets a
+        # stream that is split, or if it reaches a function that uses ctx.db.
         job = PROMISE + ROWS + """local own = table "own" [[ k text primary key, n integer ]]
             from "rows" { changelog = true } :into(rows)
             from "t" :join(rows, { on = "other", as = "row" }) :into(own)
@@ -196,6 +200,8 @@ class Check(Files):
         self.assertNotIn(warning, self.leat("check", job % "get(v.id)").out)
 
     def test_a_row_that_several_keys_share_gets_a_warning(self):
+        # The check cannot follow computed values or ctx.db:sql, and does not report a row that is
+        # only replaced.
         job = PROMISE + """local t = table "t" "id text primary key, who text, n integer"
             local pair = table "pair" "k text, city text, n integer, primary key (k, city)"
             local function post(ctx, id) ctx.db.t:add(id, { n = 1 }) end """ + KEYED
@@ -229,6 +235,9 @@ class Check(Files):
         self.assertIn("needs plain keys", self.leat("check", source + COUNT, code=1).err)
 
     def test_the_partition_is_no_key_for_dedupe_or_for_routing(self):
+        # A record loses its $partition in an aggregate, in process, in a join of two streams and in
+        # a table's changes. :by("region", "$partition") names the column `key`. A job that groups
+        # by $partition stores the same rows with and without shards.
         routed = """ query "q" { shard = "x", params = { x = "text" },
                                  sql = "select * from %s = :x" }"""
         stored = ' view "v" [[ select k, city, n from counts ]] { materialized = true }'
@@ -372,6 +381,9 @@ class Tests(Files):
         self.assertEqual(leat("check", *others, "--shards", 3, cwd=self.dir, code=1).out, "")
 
     def test_assertions_see_all_shards(self):
+        # t:rows and a plain t:query see one database, whose views are computed from all rows.
+        # t:parked, t:late and t:skipped accept any order. t:retry and t:skip cannot select by id.
+        # $partition has other values than without shards, and --chaos runs without shards.
         self.leat("test", PLAIN + KEYED + """ :where "n + 1 > 0" :by "k" :window { size = "1m" }
             :aggregate { n = sum "n" } :into "sums"
             from "u" :select { "n", at = "$offset" } :to "out"
@@ -491,6 +503,8 @@ class Tests(Files):
                                             env={"LEAT_FAIL": "no_key_field_check"}).out)
 
     def test_a_record_without_a_key_cannot_write_a_promised_table(self):
+        # Nor can it reach a dedupe by another id. With partitioner = "crc32", an empty key stops
+        # the shard too. Other records without a key are processed.
         self.leat("test", PROMISE + ROWS + """from "t" :into(rows) test("x", function(t)
             t:send("t", { k = "a" }) t:stopped "the record has no key" end)""")
 

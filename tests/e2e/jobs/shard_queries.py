@@ -120,12 +120,15 @@ class Queries(unittest.TestCase):
         self.assertEqual(sql(self.sharded, "select count(*) as n from towns").json, [{"n": 4}])
 
     def test_the_position_is_the_union_and_is_awaited(self):
+        # A merged query waits up to 5 s for min_position.
         self.assertEqual(offsets(ask(self.sharded, "all").headers["Leat-Position"]),
                          offsets(self.position))
         self.assertEqual(ask(self.sharded, "of?who=c1", self.position).status, 200)
         self.refused(ask(self.sharded, "all", "nothing:0@1"), 400, "does not read nothing")
 
     def test_limits_apply_to_the_merge_and_never_cut_a_shard(self):
+        # All shards together may return 16 MiB, and one shard four times its even share. `leat
+        # query --all` lifts these limits, except with --http.
         pairs = "select a.id from orders a, towns b, towns c, towns d, towns e"
         self.assertEqual(sql(self.sharded, pairs, merge="select count(*) as n from rows").json,
                          [{"n": 40 * 4**4}])
@@ -269,6 +272,7 @@ class Loading(unittest.TestCase):
             self.assertIn(text, self.check(query))
 
     def test_shards_reserve_two_parameters_and_warn_of_unroutable_queries(self):
+        # They are `shard` and `partial`. A job without shards accepts ?shard=0.
         query = 'params = { shard = "text" }, sql = "select :shard"'
         self.assertNotIn("neither", self.check(query, code=0))
         self.assertIn("rename the parameter shard", self.check(query, "--shards", "2"))

@@ -148,6 +148,9 @@ class Reading(Fixture):
                              [shard, shard + SHARDS])
 
     def test_every_command_is_classified_and_those_for_one_shard_need_it(self):
+        # job, why and replay need --shard, and so do query --at and --live without a key. status
+        # and top have a row for each shard. The console shows one shard of a job, except for
+        # Parked, Outbox, and named queries with `shard` or `merge`.
         table = Path(ROOT, "runtime/cli/commands.def").read_text()
         self.assertCountEqual(re.findall(r"^COMMAND\((\w+)\)", table, re.MULTILINE),
                               [*COMMANDS_WITHOUT_SHARDS, *COMMANDS_FOR_ONE, *COMMANDS_FOR_ALL])
@@ -250,6 +253,8 @@ class Changing(Fixture):
         return ask(self.server, "total").json["n"]
 
     def test_decisions(self):
+        # With ?shard=N or --shard N, an id may be a plain number. A filter starts a task in each
+        # shard with matching records, and `rate` is divided evenly among all shards.
         ids = [r["id"] for r in self.parked()]
         self.assertIn("0/1", self.decide(400, do="retry", id=1)["error"])
         self.decide(404, do="skip", ids=[ids[0], "2/999"], reason="x")

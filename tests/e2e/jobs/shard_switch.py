@@ -121,6 +121,7 @@ class Anywhere:
     """The cases for every deployment. `deploy` starts one whose shards have read the numbers."""
 
     def test_a_clean_switch_and_its_rollback(self):
+        # switch and rollback print a result for each shard, with --json on a line of its own.
         self.deploy()
         self.save(2)
         with self.querying(1, 2):
@@ -241,6 +242,7 @@ class OneProcess(Anywhere, Local):
         self.assertIn("needs a run without --until", self.server.refused())
 
     def test_a_merge_waits_for_the_last_shard_or_its_timeout(self):
+        # Without a `timeout`, a query waits for 0.5 s per shard, and for at least 10 s.
         self.mix_versions()
         with ThreadPoolExecutor() as pool:
             waiting = pool.submit(self.ask)
