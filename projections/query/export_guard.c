@@ -8,7 +8,7 @@
 #include "runtime/base/err_tag.h"
 
 enum { CHECK_EVERY_MS = 100, CHECK_EVERY_CALLS = 1024, OPERATIONS_PER_CALL = 500 };
-// Limit SORT_GIB_MAX (Queries, count): GiB of temporary files in which the export of a named query
+// Limit SORT_GIB_MAX (Queries, GiB): The temporary files in which the export of a named query
 // sorts without an index, and at most half of their disk's free space. Beyond that, it gets status
 // 507. The files are in `$SQLITE_TMPDIR`, `$TMPDIR` or `/var/tmp`; a confined server uses its data
 // directory by default.

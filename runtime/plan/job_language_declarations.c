@@ -351,13 +351,16 @@ static const struct setting query_settings[] = {
      .about = "The HTTP response is one object instead of a list, or 404 if there is no row.",
      .example = "query \"sum\" { one = true, sql = \"select sum(amount) as amount from totals\" }"},
     {SETTING("shard", TEXT, struct plan_query, shard),
-     .about = "The parameter that holds the records' key. In a job with shards, the shard of that "
-              "key answers alone.",
+     .about = "The parameter that holds the records' key. In a job with shards, the shard of "
+              "that key answers alone. The parameter has the type `text` or `integer`, and is "
+              "hashed as the string that a producer would send, so the keys cannot have a "
+              "schema.",
      .example = "query \"of\" { shard = \"who\", params = { who = \"text = ann\" },\n"
                 "  sql = \"select * from totals where customer = :who\" }"},
     {SETTING("merge", TEXT, struct plan_query, merge),
-     .about = "A second `select`, over the table `rows`, which holds the results of `sql` from all "
-              "shards. Without shards it holds the one result.",
+     .about = "A second `select`, over the table `rows`, which holds the results of `sql` from "
+              "all shards. Without shards it holds the one result. The columns of `rows` need "
+              "distinct names, and keep their types and collations.",
      .example = "query \"count\" { sql = \"select count(*) as n from totals\",\n"
                 "  merge = \"select sum(n) as n from rows\" }"},
     {SETTING_ARRAY("json", LIST, struct plan_query, json, n_json), .flags = SETTING_BY_LUA,

@@ -27,6 +27,7 @@ SECTIONS = ("Jobs", "Queries", "Entities", "HTTP", "Broker", "Schemas", "Connect
 UNITS = {
     "count": [(1, "")],
     "bytes": [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"), (1, "bytes")],
+    "GiB": [(1, "GiB")],
     "ms": [(86400000, "d"), (3600000, "h"), (60000, "min"), (1000, "s"), (1, "ms")],
     "s": [(86400, "d"), (3600, "h"), (60, "min"), (1, "s")],
 }

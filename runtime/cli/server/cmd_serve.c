@@ -436,7 +436,9 @@ const struct command command_run = {
         "Unlike `leat serve`, it creates topics on first use, stops on SIGHUP, and starts a "
         "consumer group at once instead of waiting 3 s for more members.\n\n"
         "With --exec the server uses free ports and a temporary directory, which are passed to the "
-        "command in LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. The exit code is the command's.",
+        "command in LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. LEAT_TOKEN has the admin token. The "
+        "command runs with `sh -c`, and only if the jobs start. The exit code is the command's, or "
+        "1 if only the server fails. After a failure, the server's log goes to standard error.",
     .examples = "  leat run job.lua\n"
                 "  leat run jobs/*.lua -p limit=95\n"
                 "  leat run job.lua --kafka kafka-1:9092,kafka-2:9092\n"

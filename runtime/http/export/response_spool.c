@@ -15,7 +15,7 @@
 
 enum {
     PIECE_BYTES = 256 << 10,
-    // Limit ALL_FILES_GIB_MAX (Queries, count): GiB in the files of all exports. They also take at
+    // Limit ALL_FILES_GIB_MAX (Queries, GiB): The files of all exports. They also take at
     // most half of the disk's free space, after a reserve of 1 GiB or a tenth of a smaller disk.
     // Beyond that, an export gets status 507.
     ALL_FILES_GIB_MAX = 8,
