@@ -12,8 +12,9 @@
 static const struct system_column meta[] = {
     {"name", "TEXT", "PRIMARY KEY",
      "The name of the entry, such as `job`, `version`, `format`, `leat` (the release that created "
-     "the database), `edition`, `sqlite` (the version that computed it), `incarnation`, `plan` "
-     "or `cluster` (the id of the external cluster that the job runs on)."},
+     "the database), `edition`, `sqlite` (the version that computed it), `incarnation` (a "
+     "random id of this database), `plan` or `cluster` (the id of the external cluster that the "
+     "job runs on)."},
     {"value", "ANY", "", "The value of the entry. For `plan` it is the job's plan as JSON."},
 };
 
