@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-cmake_minimum_required(VERSION 3.22)
-if(POLICY CMP0174)
-    cmake_policy(SET CMP0174 NEW) # a keyword may have an empty value
-endif()
+cmake_minimum_required(VERSION 4.4)
 project(leat VERSION 0.4.0 LANGUAGES C)
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
+    message(FATAL_ERROR "leat needs GCC 16, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_VERSION}. "
+                        "See docs/start/platforms.md, and delete build/ before you try again.")
+endif()
 
 option(LEAT_TESTING "Failpoints, fault injection and negative controls (never in a release)" OFF)
 option(LEAT_WERROR "Warnings are errors" OFF)
@@ -11,7 +12,7 @@ option(LEAT_FUZZ "Build the libFuzzer targets (clang)" OFF)
 set(LEAT_SANITIZE "" CACHE STRING "Comma-separated -fsanitize= list")
 set(LEAT_BIN_DIR "" CACHE PATH "Where the leat binary goes (default: the build folder)")
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 
@@ -22,7 +23,10 @@ include(missing_feature)
 cmake_host_system_information(RESULT LEAT_DISTRIBUTION QUERY DISTRIB_VERSION_CODENAME)
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
+# A launcher such as pyenv's takes longer than many of the scripts do.
+execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
+                OUTPUT_VARIABLE Python3_EXECUTABLE COMMAND_ERROR_IS_FATAL ANY)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)

@@ -60,7 +60,7 @@ packages-test:
 	@cmake/install-packages build test
 
 packages-test-all:
-	@cmake/install-packages build test test-all site
+	@cmake/install-packages build test test-all
 
 packages-fresh:
 	@cmake/install-packages fresh
@@ -91,8 +91,8 @@ docs: packages-test
 	@cmake --build --preset dev --target docs
 
 site:
-	@cmake/install-packages site
-	@cmake/site/build.py build/site
+	@tests/install/fetch libraries
+	@tests/install/use python python3 cmake/site/build.py build/site
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
 demo: release
@@ -130,7 +130,8 @@ tier-release: release
 tier-install: packages-fresh
 
 bench: release
-	@tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
+	@tests/install/fetch libraries
+	@tests/install/use python python3 tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
 
 # A skipped test fails.
 check-long:

@@ -4,7 +4,7 @@
 #
 #   leat_add_test(name COMMAND ... [OPTION...])              any command
 #   leat_outside_test(name script argument... [OPTION...]    a Python program that tests the real
-#       [LAUNCHER program] [PIP download])                   binary (tests/support/server.py)
+#       [LAUNCHER program] [PIP download | DEBIAN])          binary (tests/support/server.py)
 #   leat_outside_tests(prefix script... [VARIANT variant]    the same for each script, named
 #       [WITH argument... OPTION...])                        PREFIX_SCRIPT
 #   leat_campaign(name script argument...                    a script that takes --seed: a short
@@ -26,6 +26,7 @@
 #   RANDOM_FAULTS        the test draws failpoints at random, so some may never act
 #
 # NAME@VARIANT is the test NAME with another size, build or peer. tests/tools/run-test runs each test.
+# Its `python3` is the download `python`, which outside the fast tier also has the `libraries`.
 
 # Reads the rows of a table in tests/ that match the pattern.
 function(read_table variable file pattern)
@@ -44,6 +45,11 @@ foreach(row IN LISTS times)
     set_property(GLOBAL PROPERTY seconds_${CMAKE_MATCH_2} ${CMAKE_MATCH_1})
 endforeach()
 
+set(downloads ${CMAKE_SOURCE_DIR}/build/downloads)
+if(DEFINED ENV{LEAT_DOWNLOADS})
+    set(downloads $ENV{LEAT_DOWNLOADS})
+endif()
+
 # Adds one ctest test with the options that the caller has parsed. The timeout only ends a hang.
 function(register_test name tiers_of_test runner_options)
     set(timeout 900)
@@ -54,13 +60,18 @@ function(register_test name tiers_of_test runner_options)
         list(APPEND runner_options --random-faults)
     endif()
     add_test(NAME ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-             COMMAND /usr/bin/python3 -S ${CMAKE_SOURCE_DIR}/tests/tools/run-test ${runner_options}
+             COMMAND ${Python3_EXECUTABLE} -S ${CMAKE_SOURCE_DIR}/tests/tools/run-test ${runner_options}
                      --times ${CMAKE_BINARY_DIR}/test-times.txt ${name} ${A_COMMAND} ${ARGN})
     list(TRANSFORM tiers_of_test PREPEND tier:)
+    list(APPEND A_NEEDS python)
+    if(NOT fast IN_LIST A_TIER)
+        list(APPEND A_NEEDS libraries)
+    endif()
     list(JOIN A_NEEDS , needs)
     list(TRANSFORM A_NEEDS PREPEND needs:)
     set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77
                          LABELS "${tiers_of_test};area:${A_AREA};${A_NEEDS}"
+                         ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${downloads}/python/bin
                          ENVIRONMENT "LEAT_NEEDS=${needs};${A_ENV}")
     # A test with more slots comes first, since the others would take each slot as it becomes free.
     # One that has not been timed may be long.
@@ -128,18 +139,21 @@ endfunction()
 set(on_release LEAT=${CMAKE_SOURCE_DIR}/build/leat LEAT_BUILD_KIND=release)
 
 # The script's path is relative to the calling directory. PIP names the download whose Python runs
-# the script. By default, CI runs it on the optimised test build, and `make check-long`
-# under the sanitizers and on the release build.
+# the script, and DEBIAN chooses Debian's Python, to test Debian's clients. By default, CI runs it
+# on the optimised test build, and `make check-long` under the sanitizers and on the release build.
 function(leat_outside_test name script)
-    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP;SLOTS" "ENV;NEEDS;TIER" ${ARGN})
+    cmake_parse_arguments(O "DEBIAN;RANDOM_FAULTS" "AREA;LAUNCHER;PIP;SLOTS" "ENV;NEEDS;TIER" ${ARGN})
     if(NOT O_TIER)
         set(O_TIER optimised sanitizers release)
     endif()
     cmake_path(ABSOLUTE_PATH script NORMALIZE)
+    set(python python3)
     if(O_PIP)
-        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/install/use ${O_PIP} python)
+        list(APPEND python ${CMAKE_SOURCE_DIR}/tests/install/use ${O_PIP} python)
+    elseif(O_DEBIAN)
+        set(python /usr/bin/python3)
     endif()
-    set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA}
+    set(test COMMAND ${O_LAUNCHER} ${python} ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA}
              NEEDS ${O_PIP} ${O_NEEDS} SLOTS ${O_SLOTS})
     if(O_RANDOM_FAULTS)
         list(APPEND test RANDOM_FAULTS)

@@ -77,7 +77,8 @@ def scan(text: str) -> Scan:
     outline = ATTRIBUTE.sub("", FUNCTION_BODY.sub(";", DIRECTIVE.sub("", code)))
     found.private.update(f"struct {tag}"
                          for tag in re.findall(r"\b(?:struct|union|enum) (\w+) \{", outline))
-    for enumerators in re.findall(r"\benum (?:\w+ )?\{([^{}]*)\}", outline):
+    # Those within functions count too, since -Wshadow=local compares them with all others.
+    for enumerators in re.findall(r"\benum (?:\w+ )?\{([^{}]*)\}", DIRECTIVE.sub("", code)):
         found.private.update(re.findall(r"(?:^|,)\s*(\w+)", enumerators))
     add_declarators(found, outline)
     found.declared |= found.private | set(macros)

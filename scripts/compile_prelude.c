@@ -4,7 +4,6 @@
 // Lua 5.4 releases run the same bytecode. Names and line numbers are kept for messages.
 //
 //   leat_compile_prelude OUT
-#include <stdbool.h>
 #include <stdio.h>
 
 #include <lauxlib.h>

@@ -1,11 +1,11 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An identity provider for development. It asks for no password: anyone can be any user.
 
     GET /jwks.json        its public key, which is new after each start
     GET /?state=…         a form, which returns to the site with a token in the URL's fragment
     GET /token?user=ann   a token, for curl
 
-It needs PyJWT: apt install python3-jwt python3-cryptography.
+It needs PyJWT: pip install "pyjwt[crypto]".
 """
 
 import html

@@ -8,7 +8,6 @@
 #ifndef LEAT_OPERATORS_CACHE_DUE_TIME_HEAP_H
 #define LEAT_OPERATORS_CACHE_DUE_TIME_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -51,12 +51,12 @@ struct record_block {
     int64_t done_window;  // the latest window of a record whose flag is not stored, or INT64_MIN
     bool has_done;        // a record's flag may be set
     bool rewrite;         // the next write replaces all pieces
-    _Alignas(struct block_record) uint8_t records[];
+    alignas(struct block_record) uint8_t records[];
 };
 
 static size_t record_size(size_t key_n, size_t packed_n)
 {
-    size_t align = _Alignof(struct block_record);
+    size_t align = alignof(struct block_record);
 
     return (sizeof(struct block_record) + key_n + packed_n + align - 1) & ~(align - 1);
 }
@@ -495,7 +495,7 @@ static int write_block(struct record_blocks *b, struct record_block *k, struct e
     }
     buf_clear(out);
     pack_flags(out, k, &b->key);
-    _Static_assert((size_t)3 * VARINT64_MAX <= sizeof(struct block_record), "packing shrinks");
+    static_assert((size_t)3 * VARINT64_MAX <= sizeof(struct block_record), "packing shrinks");
     buf_reserve(out, k->used - k->stored);
 
     size_t ahead = k->stored;

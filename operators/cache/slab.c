@@ -27,8 +27,8 @@ struct slab {
     struct slabs *home;       // whose lists it is in
 };
 
-_Static_assert(sizeof(struct slab) <= FIRST_CELL && (FIRST_CELL + sizeof(union cell)) % 16 == 0,
-               "objects are aligned");
+static_assert(sizeof(struct slab) <= FIRST_CELL && (FIRST_CELL + sizeof(union cell)) % 16 == 0,
+              "objects are aligned");
 
 static size_t class_of(size_t n)
 {

@@ -6,7 +6,6 @@
 #ifndef LEAT_OPERATORS_CACHE_SLAB_H
 #define LEAT_OPERATORS_CACHE_SLAB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { SLAB_CLASS_BYTES = 16, SLAB_CLASSES = 32 };

@@ -6,7 +6,6 @@
 #ifndef LEAT_OPERATORS_CACHE_SPILL_FILTER_H
 #define LEAT_OPERATORS_CACHE_SPILL_FILTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

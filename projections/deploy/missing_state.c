@@ -55,7 +55,7 @@
 // A lost database does not tell which of its topics was replaced.
 #define WAS_LOST(file) "coalesce(" NUMBER_SQL(file, DIVERGED_EARLIER, "NULL") ", 0) & 512"
 #define IS_GONE(file) "(" NUMBER_SQL(file, GONE, "o.topic") " NOT NULL OR " WAS_LOST(file) ")"
-_Static_assert(DIVERGED_REPLACED == 512, "WAS_LOST tests this bit");
+static_assert(DIVERGED_REPLACED == 512, "WAS_LOST tests this bit");
 #define IS_GONE_FROM_ALL(file) IS_GONE(file) " AND NOT " IS_MIGRATED(file)
 #define MARKS(kind) NUMBER_MAX_SQL(kind, "?1") // the highest mark of the topic ?1
 

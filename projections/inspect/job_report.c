@@ -318,7 +318,7 @@ void report_steps(struct report *r, const char *after, size_t limit, struct buf 
 
 // The slot tells what has become of a record (late_record_samples.c).
 #define LATE_IS_PROCESSED "slot >= 100"
-_Static_assert(LATE_SAMPLE_ROWS == 100, "LATE_IS_PROCESSED and the manual have the number");
+static_assert(LATE_SAMPLE_ROWS == 100, "LATE_IS_PROCESSED and the manual have the number");
 
 void report_late(struct report *r, const char *op, const char *after, size_t limit, struct buf *out)
 {

@@ -4,8 +4,6 @@
 #ifndef LEAT_PROJECTIONS_INSPECT_SPACE_USAGE_H
 #define LEAT_PROJECTIONS_INSPECT_SPACE_USAGE_H
 
-#include <stdbool.h>
-
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 

@@ -28,7 +28,7 @@ struct loaded_zone {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; // guards `loaded`
 static struct loaded_zone *loaded;
-static _Thread_local struct buf *collected; // see sql_zones_collect
+static thread_local struct buf *collected; // see sql_zones_collect
 
 static struct loaded_zone *add_zone(struct bytes name, struct err *e)
 {

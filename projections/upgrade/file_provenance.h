@@ -4,8 +4,6 @@
 #ifndef LEAT_PROJECTIONS_UPGRADE_FILE_PROVENANCE_H
 #define LEAT_PROJECTIONS_UPGRADE_FILE_PROVENANCE_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 struct db;

@@ -10,8 +10,6 @@
 #ifndef LEAT_AUTH_LOGIN_THROTTLE_H
 #define LEAT_AUTH_LOGIN_THROTTLE_H
 
-#include <stdbool.h>
-
 #include "runtime/base/clock.h"
 
 enum {

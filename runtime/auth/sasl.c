@@ -88,7 +88,7 @@ static void make_decoy(const struct sasl *s, struct scram_credential *out)
     uint8_t secret[AUTHORIZER_SECRET_SIZE];
     uint8_t key[CRYPTO_SHA256_BYTES];
 
-    _Static_assert(SCRAM_SALT_SIZE == CRYPTO_SHA256_BYTES, "the salt is one digest");
+    static_assert(SCRAM_SALT_SIZE == CRYPTO_SHA256_BYTES, "the salt is one digest");
     *out = (struct scram_credential){.mechanism = scram_mechanism_of(s->mechanism),
                                      .iterations = SCRAM_ITERATIONS_MAX,
                                      .salt_size = SCRAM_SALT_SIZE};

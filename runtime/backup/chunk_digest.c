@@ -6,7 +6,7 @@
 #include "runtime/base/dynlib.h"
 #include "runtime/base/hex.h"
 
-_Static_assert(__builtin_types_compatible_p(blake2b_fn, __typeof__(blake2b)), "libb2 has changed");
+static_assert(__builtin_types_compatible_p(blake2b_fn, typeof(blake2b)), "libb2 has changed");
 
 int digester_load(struct digester *d, struct err *e)
 {

@@ -11,7 +11,7 @@
 // Ensures capacity for `need` items in total. Evaluates its arguments more than once.
 #define ARRAY_RESERVE(items, cap, need)                                                            \
     ((need) > (cap)                                                                                \
-         ? (void)((items) = array_grow((items), &(cap), (need), sizeof(__typeof__(*(items)))))     \
+         ? (void)((items) = array_grow((items), &(cap), (need), sizeof(typeof(*(items)))))         \
          : (void)0)
 
 // Appends `item` to the array. The expression `item` is evaluated once, and must not use `n`.

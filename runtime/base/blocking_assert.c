@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/base/blocking_assert.h"
 
-static _Thread_local bool forbidden;
+static thread_local bool forbidden;
 
 void blocking_forbid(void)
 {

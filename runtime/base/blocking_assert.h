@@ -5,8 +5,6 @@
 #ifndef LEAT_BASE_BLOCKING_ASSERT_H
 #define LEAT_BASE_BLOCKING_ASSERT_H
 
-#include <stdbool.h>
-
 #include "runtime/base/assert.h"
 
 // Forbids blocking on the calling thread for the rest of its life.

@@ -16,7 +16,6 @@
 #define LEAT_BASE_CLOCK_JUMP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #define LEAT_BASE_COND_TIMED_WAIT_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 // Initializes a condition variable for cond_wait_until.

@@ -12,11 +12,11 @@
 enum { CACHE_LINE_BYTES = 64, NO_SLOT = -1 };
 
 static struct {
-    _Alignas(CACHE_LINE_BYTES) _Atomic uint64_t sequence;
+    alignas(CACHE_LINE_BYTES) _Atomic uint64_t sequence;
 } slots[DISK_CALLS_MAX];
 
 static _Atomic uint64_t n_full, n_failed;
-static _Thread_local int last_slot;
+static thread_local int last_slot;
 
 int disk_call_begin(void)
 {

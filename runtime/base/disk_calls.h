@@ -6,7 +6,6 @@
 #ifndef LEAT_BASE_DISK_CALLS_H
 #define LEAT_BASE_DISK_CALLS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DISK_CALLS_MAX = 256 }; // further simultaneous calls are not timed

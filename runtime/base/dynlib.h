@@ -5,7 +5,6 @@
 #ifndef LEAT_BASE_DYNLIB_H
 #define LEAT_BASE_DYNLIB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

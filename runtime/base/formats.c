@@ -9,17 +9,17 @@
 #define VERSIONED(name, version, level)                                                            \
     const uint8_t format_version_##name = (version), format_level_##name = (level);                \
     enum { VERSION_OF_##name = (version) };                                                        \
-    _Static_assert((level) <= FEATURE_LEVEL, #name " has a level that this release lacks");
+    static_assert((level) <= FEATURE_LEVEL, #name " has a level that this release lacks");
 #include "runtime/base/formats.def"
 #undef VERSIONED
 
-_Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED and _SEARCH as 7");
-_Static_assert(VERSION_OF_SPOOL == 3, "change_spool.c sets user_version in its SQL");
-_Static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "change FORMAT_LINE in settings_submission.c");
-_Static_assert(VERSION_OF_FILE_RECORD == 1, "job_path.c stores these lines without a version");
-_Static_assert(VERSION_OF_NEEDS_FILE == 1, "job_roster.c stores only 0 or 1, without a version");
-_Static_assert(VERSION_OF_STORED_DIAGNOSTICS == 1, "stored_diagnostics.c stores no version");
-_Static_assert(VERSION_OF_AMENDED_INPUT == 1, "the rows of the journal have no version");
+static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED and _SEARCH as 7");
+static_assert(VERSION_OF_SPOOL == 3, "change_spool.c sets user_version in its SQL");
+static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "change FORMAT_LINE in settings_submission.c");
+static_assert(VERSION_OF_FILE_RECORD == 1, "job_path.c stores these lines without a version");
+static_assert(VERSION_OF_NEEDS_FILE == 1, "job_roster.c stores only 0 or 1, without a version");
+static_assert(VERSION_OF_STORED_DIAGNOSTICS == 1, "stored_diagnostics.c stores no version");
+static_assert(VERSION_OF_AMENDED_INPUT == 1, "the rows of the journal have no version");
 
 static atomic_int level_in_use = FEATURE_LEVEL;
 static atomic_bool is_held;

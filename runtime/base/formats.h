@@ -12,7 +12,6 @@
 #ifndef LEAT_BASE_FORMATS_H
 #define LEAT_BASE_FORMATS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

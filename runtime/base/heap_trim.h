@@ -10,7 +10,6 @@
 #ifndef LEAT_BASE_HEAP_TRIM_H
 #define LEAT_BASE_HEAP_TRIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // The process's CPU time at the last heap_trim_tick and at the last malloc_trim. Starts zeroed.

@@ -5,8 +5,6 @@
 #ifndef LEAT_BASE_HOST_PORT_ADDRESS_H
 #define LEAT_BASE_HOST_PORT_ADDRESS_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 #define ADDRESS_HOST_SIZE 256

@@ -5,7 +5,6 @@
 #define LEAT_BASE_IP_ADDRESS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 // Parses an address without brackets, zone or port. Returns false, and sets `out` to ::, otherwise.
 bool ip_address_parse(const char *text, struct in6_addr *out);

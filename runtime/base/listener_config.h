@@ -6,7 +6,6 @@
 #ifndef LEAT_BASE_LISTENER_CONFIG_H
 #define LEAT_BASE_LISTENER_CONFIG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

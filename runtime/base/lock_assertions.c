@@ -12,7 +12,7 @@ bool lock_is_held(const pthread_mutex_t *mutex)
 {
     // The thread id, cached to save a system call. The cache is refreshed when the id differs from
     // a mutex's owner, because a forked child has a new id.
-    static _Thread_local pid_t self = -1;
+    static thread_local pid_t self = -1;
     pid_t holder = __atomic_load_n(&mutex->__data.__owner, __ATOMIC_RELAXED);
     if (holder != self)
         self = gettid();

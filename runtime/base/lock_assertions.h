@@ -6,7 +6,6 @@
 #define LEAT_BASE_LOCK_ASSERTIONS_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "runtime/base/assert.h"
 

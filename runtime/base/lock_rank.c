@@ -5,7 +5,7 @@
 
 #include "runtime/base/assert.h"
 
-static _Thread_local unsigned held; // one bit for each rank
+static thread_local unsigned held; // one bit for each rank
 
 void lock_ranked(pthread_mutex_t *mutex, enum lock_rank rank)
 {

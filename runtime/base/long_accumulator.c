@@ -2,7 +2,6 @@
 #include "runtime/base/long_accumulator.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define LIMB_BITS 32
 #define LIMBS LONG_ACCUMULATOR_LIMBS

@@ -6,7 +6,6 @@
 #ifndef LEAT_BASE_MEMORY_SHARES_H
 #define LEAT_BASE_MEMORY_SHARES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -6,7 +6,6 @@
 #define LEAT_BASE_THREAD_WAKEUP_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct wakeup {

@@ -7,8 +7,6 @@
 #ifndef LEAT_BROKER_LEASE_CHECK_H
 #define LEAT_BROKER_LEASE_CHECK_H
 
-#include <stdbool.h>
-
 struct broker;
 struct request;
 

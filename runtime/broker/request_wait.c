@@ -6,9 +6,9 @@
 // --- partitions that are being opened ---
 static struct bytes key_of(const struct awaited_slot *a)
 {
-    _Static_assert(offsetof(struct awaited_slot, partition) ==
-                       offsetof(struct awaited_slot, topic) + sizeof a->topic,
-                   "the two fields form one key");
+    static_assert(offsetof(struct awaited_slot, partition) ==
+                      offsetof(struct awaited_slot, topic) + sizeof a->topic,
+                  "the two fields form one key");
     return bytes_of(&a->topic, sizeof a->topic + sizeof a->partition);
 }
 

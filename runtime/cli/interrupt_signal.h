@@ -7,7 +7,6 @@
 #define LEAT_CLI_INTERRUPT_SIGNAL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 // Installs the signal handlers. The returned flag is set by the first signal; the process is
 // terminated `seconds` later.

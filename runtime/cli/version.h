@@ -4,8 +4,6 @@
 #ifndef LEAT_CLI_VERSION_H
 #define LEAT_CLI_VERSION_H
 
-#include <stdbool.h>
-
 // Prints the version and commit and, with `libraries`, the paths of the loaded shared libraries.
 void version_print(bool libraries);
 

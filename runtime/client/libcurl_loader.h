@@ -25,7 +25,7 @@
 // clang-format on
 
 struct libcurl {
-#define X(name, field) __typeof__(name) *(field);
+#define X(name, field) typeof(name) *(field);
     LIBCURL_FUNCTIONS(X)
 #undef X
 };

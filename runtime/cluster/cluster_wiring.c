@@ -30,8 +30,8 @@
 // logs have diverged from the sender's.
 enum { CREDENTIALS_BYTES = 48, WALL_TIME_BYTES = 8, REPORT_FIXED_BYTES = 29 };
 
-_Static_assert((int)RAFT_MEMBERS_MAX == (int)CLUSTER_NODES_MAX, "each member is a node");
-_Static_assert((int)RAFT_COMMAND_BYTES_MAX >= (int)METADATA_ENTRY_BYTES_MAX, "an entry fits");
+static_assert((int)RAFT_MEMBERS_MAX == (int)CLUSTER_NODES_MAX, "each member is a node");
+static_assert((int)RAFT_COMMAND_BYTES_MAX >= (int)METADATA_ENTRY_BYTES_MAX, "an entry fits");
 
 static int64_t now_ms(void)
 {

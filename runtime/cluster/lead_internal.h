@@ -131,7 +131,7 @@ struct lead {
 };
 
 #define FOR_EACH_PEER(l, p)                                                                        \
-    for (__typeof__(&(l)->peers[0]) p = (l)->peers; (p) < (l)->peers + (l)->n_peers; (p)++)        \
+    for (typeof(&(l)->peers[0]) p = (l)->peers; (p) < (l)->peers + (l)->n_peers; (p)++)            \
         if ((p)->node.id.number != 0)
 
 static inline void lead_emit(struct lead *l, struct lead_effect effect)

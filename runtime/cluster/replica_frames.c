@@ -6,7 +6,7 @@
 
 enum { LENGTH_BYTES = 4, EPOCH_BYTES = 12 };
 
-_Static_assert(sizeof(struct partition_key) == sizeof(struct uuid) + sizeof(int32_t), "padding");
+static_assert(sizeof(struct partition_key) == sizeof(struct uuid) + sizeof(int32_t), "padding");
 
 // --- encoding ---
 

@@ -26,7 +26,7 @@ enum {
     OPEN_TIMEOUTS = 4, // the election timeouts that dialing may take
 };
 
-static _Thread_local const struct replica_thread *running_here;
+static thread_local const struct replica_thread *running_here;
 
 static int64_t now_ms(void)
 {

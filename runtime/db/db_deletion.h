@@ -15,8 +15,6 @@
 #ifndef LEAT_DB_DB_DELETION_H
 #define LEAT_DB_DB_DELETION_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 struct db;

@@ -5,7 +5,6 @@
 #ifndef LEAT_DB_DB_DISK_SIMULATED_H
 #define LEAT_DB_DB_DISK_SIMULATED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DB_DISK_DROP_ALL = 1 };

@@ -2,7 +2,6 @@
 #include "runtime/db/db_library_probe.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 
 enum { VERSION_MIN = 3040000, PLAN_DETAIL_COLUMN = 3 };

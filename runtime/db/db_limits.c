@@ -7,8 +7,8 @@
 #include <sqlite3.h>
 
 static sqlite3_mem_methods below;
-static _Thread_local bool is_limited;
-static _Thread_local int64_t bytes_left;
+static thread_local bool is_limited;
+static thread_local int64_t bytes_left;
 
 static void *limited_malloc(int n)
 {

@@ -59,7 +59,7 @@ static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct link registry = {&registry, &registry};
 static sqlite3_vfs *system_vfs;
 static const struct page_observer *observer;
-static _Thread_local int64_t observer_ns;
+static thread_local int64_t observer_ns;
 
 // --- guards; the callers of the static functions hold `registry_lock` ---
 

@@ -7,7 +7,6 @@
 #ifndef LEAT_DB_DB_PAGE_OBSERVER_H
 #define LEAT_DB_DB_PAGE_OBSERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // The hooks may block, and run in the thread that uses the connection.

@@ -14,7 +14,7 @@ enum { RECENT_PAGES = 256, LINE_BYTES = 64, HEADER_BYTES = 200, PAGE_BYTES_MAX =
 static sqlite3_pcache_page *(*fetch_below)(sqlite3_pcache *cache, unsigned number, int creates);
 
 // A direct-mapped set of the pages that are probably in the CPU's cache. They are only compared.
-static _Thread_local const void *recent[RECENT_PAGES];
+static thread_local const void *recent[RECENT_PAGES];
 
 static void prefetch(const char *p, uintptr_t n)
 {

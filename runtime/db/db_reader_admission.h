@@ -6,8 +6,6 @@
 #ifndef LEAT_DB_DB_READER_ADMISSION_H
 #define LEAT_DB_DB_READER_ADMISSION_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 struct reader_admission;

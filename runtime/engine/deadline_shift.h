@@ -4,7 +4,6 @@
 #ifndef LEAT_ENGINE_DEADLINE_SHIFT_H
 #define LEAT_ENGINE_DEADLINE_SHIFT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { MOVE_NO_DEADLINES = -1 };

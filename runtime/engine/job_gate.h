@@ -15,7 +15,6 @@
 #ifndef LEAT_ENGINE_JOB_GATE_H
 #define LEAT_ENGINE_JOB_GATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/err.h"

@@ -6,8 +6,6 @@
 #ifndef LEAT_ENGINE_JOB_STALL_REASON_H
 #define LEAT_ENGINE_JOB_STALL_REASON_H
 
-#include <stdbool.h>
-
 enum job_reason {
     JOB_REASON_NONE,
     // Reason `error`: An error without a code of its own; see `why`. Treat a code that you do not

@@ -27,7 +27,6 @@
 #define LEAT_ENGINE_JOB_WHOLE_TRANSACTIONS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/err.h"

@@ -9,7 +9,6 @@
 #ifndef LEAT_ENGINE_STATE_BLOCKS_H
 #define LEAT_ENGINE_STATE_BLOCKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct operator;

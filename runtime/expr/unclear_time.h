@@ -5,7 +5,6 @@
 #ifndef LEAT_EXPR_UNCLEAR_TIME_H
 #define LEAT_EXPR_UNCLEAR_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct unclear_time {

@@ -30,7 +30,7 @@
 
 // Pointers to libmicrohttpd's functions, named without their MHD_ prefix.
 struct mhd {
-#define X(name) __typeof__(MHD_##name) *name; // NOLINT(bugprone-macro-parentheses)
+#define X(name) typeof(MHD_##name) *name; // NOLINT(bugprone-macro-parentheses)
     MHD_FUNCTIONS(X)
 #undef X
 };

@@ -13,8 +13,6 @@
 #ifndef LEAT_HTTP_PERMISSION_H
 #define LEAT_HTTP_PERMISSION_H
 
-#include <stdbool.h>
-
 enum http_scope {
     SCOPE_NONE = 1, // no credential is needed
     SCOPE_READ,

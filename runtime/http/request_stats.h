@@ -4,7 +4,6 @@
 #ifndef LEAT_HTTP_REQUEST_STATS_H
 #define LEAT_HTTP_REQUEST_STATS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -136,7 +136,7 @@
 
 // Pointers to the functions of GnuTLS, named without their gnutls_ prefix.
 struct gnu_functions {
-#define X(name) __typeof__(gnutls_##name) *name; // NOLINT(bugprone-macro-parentheses)
+#define X(name) typeof(gnutls_##name) *name; // NOLINT(bugprone-macro-parentheses)
     GNU_FUNCTIONS(X)
 #undef X
     gnutls_free_function *free; // the address of the variable gnutls_free

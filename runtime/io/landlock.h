@@ -5,7 +5,6 @@
 #ifndef LEAT_IO_LANDLOCK_H
 #define LEAT_IO_LANDLOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "runtime/base/err.h"

@@ -11,7 +11,6 @@
 #ifndef LEAT_IO_TLS_H
 #define LEAT_IO_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

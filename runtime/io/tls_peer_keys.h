@@ -8,7 +8,6 @@
 #ifndef LEAT_IO_TLS_PEER_KEYS_H
 #define LEAT_IO_TLS_PEER_KEYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { TLS_PEER_KEY_DIGITS = 64, TLS_PEER_KEYS_MAX = 9 };

@@ -4,8 +4,6 @@
 #ifndef LEAT_JOBS_STORED_PLAN_H
 #define LEAT_JOBS_STORED_PLAN_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 struct plan;

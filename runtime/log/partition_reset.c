@@ -275,7 +275,7 @@ int partition_resume_reset(struct partition *p, struct err *e)
 
 #define EXCHANGE(a, b)                                                                             \
     do {                                                                                           \
-        __typeof__(a) was = (a);                                                                   \
+        typeof(a) was = (a);                                                                       \
         (a) = (b);                                                                                 \
         (b) = was;                                                                                 \
     } while (0)

@@ -8,7 +8,6 @@
 #define LEAT_LOG_PARTITION_SET_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PARTITION_SET_BITS = 1024, PARTITION_SET_WORDS = PARTITION_SET_BITS / 64 };

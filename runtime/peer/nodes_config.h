@@ -4,7 +4,6 @@
 #ifndef LEAT_PEER_NODES_CONFIG_H
 #define LEAT_PEER_NODES_CONFIG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

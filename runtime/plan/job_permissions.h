@@ -7,7 +7,6 @@
 #ifndef LEAT_PLAN_JOB_PERMISSIONS_H
 #define LEAT_PLAN_JOB_PERMISSIONS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "runtime/base/err.h"

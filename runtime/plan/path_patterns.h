@@ -5,8 +5,6 @@
 #ifndef LEAT_PLAN_PATH_PATTERNS_H
 #define LEAT_PLAN_PATH_PATTERNS_H
 
-#include <stdbool.h>
-
 struct plan;
 
 enum path_relation {

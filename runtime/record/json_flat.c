@@ -65,7 +65,7 @@ INLINE const uint8_t *text_end(const uint8_t *p, const uint8_t *brace)
 // The scanner's speed is bound by one dependency chain: the end of each token is computed from the
 // bytes after the previous one. Records repeat their names, so each thread predicts the length of a
 // name from the lengths before it. The check is a branch, which the processor does not wait for.
-static _Thread_local uint8_t name_lengths[UINT8_MAX + 1];
+static thread_local uint8_t name_lengths[UINT8_MAX + 1];
 
 // Like text_end, for a name. `history` is a hash of the lengths of the record's earlier names.
 INLINE const uint8_t *name_end(const uint8_t *p, const uint8_t *brace, uint8_t *history)

@@ -6,8 +6,6 @@
 #ifndef LEAT_REPLICATION_READ_GUARD_H
 #define LEAT_REPLICATION_READ_GUARD_H
 
-#include <stdbool.h>
-
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 

@@ -6,7 +6,6 @@
 #ifndef LEAT_REPLICATION_REPLICATED_DIRECTORY_H
 #define LEAT_REPLICATION_REPLICATED_DIRECTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/err.h"

@@ -11,7 +11,6 @@
 #define LEAT_REPLICATION_SCRUB_SCHEDULE_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/err.h"

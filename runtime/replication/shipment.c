@@ -362,7 +362,7 @@ static void mark_changes(const uint8_t *before, const uint8_t *after, uint64_t m
 {
     uint64_t carry = 0;
 
-    _Static_assert(JOIN_BYTES == 8, "three doublings spread a bit over eight");
+    static_assert(JOIN_BYTES == 8, "three doublings spread a bit over eight");
     for (size_t i = 0; i < MASK_WORDS - 1; i++) {
         uint64_t bits = differing_bytes(before + 64 * i, after + 64 * i), spill = 0;
 

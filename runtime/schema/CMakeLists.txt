@@ -12,12 +12,15 @@ if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
         list(REMOVE_ITEM run_paths -L${directory})
     endforeach()
     list(TRANSFORM run_paths REPLACE "^-L" -Wl,-rpath,)
+    # <iostream> refers to a marker that only a new libstdc++ has. The module uses no streams, and
+    # must load with the library of the oldest supported system.
+    set(no_streams -Wl,--defsym=_ZSt21ios_base_library_initv=0)
     add_custom_command(OUTPUT ${module}
-        COMMAND ${CMAKE_C_COMPILER_LAUNCHER} ${LEAT_CXX} -std=c++17 -O0 -Wall -Wextra -fPIC
+        COMMAND ${CMAKE_C_COMPILER_LAUNCHER} ${LEAT_CXX} -std=c++23 -O0 -Wall -Wextra -fPIC
                 -fvisibility=hidden -fstack-protector-strong -I${CMAKE_SOURCE_DIR}
                 ${PROTOBUF_CFLAGS} -c protobuf/pb_parser_module.cc -o ${module}.o
         COMMAND ${LEAT_CXX} -shared -s -Wl,-z,relro,-z,now,-z,defs ${module}.o ${PROTOBUF_LDFLAGS}
-                ${run_paths} -o ${module}
+                ${run_paths} ${no_streams} -o ${module}
         DEPENDS protobuf/pb_parser_module.cc protobuf/pb_parser_module.h
         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         VERBATIM)

@@ -11,7 +11,6 @@
 #ifndef LEAT_SERVER_LAST_KNOWN_TIME_H
 #define LEAT_SERVER_LAST_KNOWN_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct last_known_time {

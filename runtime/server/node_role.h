@@ -13,7 +13,6 @@
 #define LEAT_SERVER_NODE_ROLE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/server/settings_submission.h"

@@ -19,8 +19,6 @@
 #ifndef LEAT_SERVER_NODE_STATE_H
 #define LEAT_SERVER_NODE_STATE_H
 
-#include <stdbool.h>
-
 struct cluster_status;
 struct server;
 

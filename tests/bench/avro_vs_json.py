@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """make bench: compares a job on Avro and on Protobuf with the same job on JSON, in one run.
 

@@ -4,7 +4,6 @@
 // of commands.py. Each connection books on 16 accounts of its own, with the expected version and an
 // idempotency key. WAY is `command`, or `produce` for a record and then a query for its result.
 #include <arpa/inet.h>
-#include <stdbool.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures the longest gap between the webhooks of a job that reads PostgreSQL and is deployed.
 

@@ -4,7 +4,6 @@
 // PATH with a random key appended. Each keep-alive connection has one request in flight. FILE has a
 // line for each key, with the text to append instead, a blank, and a bearer token.
 #include <arpa/inet.h>
-#include <stdbool.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures the effect of a second core, `commit`, partitions and indexes (docs/jobs/tuning.md).
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """make bench: runs the benchmarks whose results the manual publishes, in parts.
 
@@ -88,7 +88,7 @@ def run_part(part, before):
             say(f"$ {' '.join(command)}\n")
             start = time.monotonic()
             with subprocess.Popen(
-                ["/usr/bin/python3", *command],
+                [sys.executable, *command],
                 cwd=ROOT,
                 env=environment,
                 stdout=subprocess.PIPE,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures the PostgreSQL sink beside bare libpq, in alternating runs on one server with fsync.
 

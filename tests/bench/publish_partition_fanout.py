@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """make bench: a job's CPU cost of publishing to many partitions, compared with one partition.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures keyed queries and CSV exports beside PostgreSQL, and the last page beside the first.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Checks that ten times as many groups, topics, columns and so on cost at most 15 times as much.
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the cost of broker-side schema validation of produced records.
 
-    LEAT=build/leat /usr/bin/python3 tests/bench/schema_validation_cost.py [--records N]
+    LEAT=build/leat python3 tests/bench/schema_validation_cost.py [--records N]
 
 The same batches of 1,000 Avro values go to topics without validation, with `schema = "required"`
 and with `schema = "decoded"`. The result is the server's CPU time per record, best of five rounds.

@@ -18,9 +18,9 @@ static struct counts {
     char topic_id[48]; // nothing is counted while it is empty
 } *counts;
 
-static __typeof__(pread) *next_pread;
-static __typeof__(preadv2) *next_preadv2;
-static __typeof__(pwrite) *next_pwrite;
+static typeof(pread) *next_pread;
+static typeof(preadv2) *next_preadv2;
+static typeof(pwrite) *next_pwrite;
 
 __attribute__((constructor)) static void map_counts(void)
 {

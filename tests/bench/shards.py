@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures two shards on two cores against one job held to one core (docs/operate/shards.md).
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures CPU, syncs, bytes and latency at steady rates, and the cost of ordinary job shapes.
 

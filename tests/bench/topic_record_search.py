@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures how fast an HTTP search finds the oldest record of a topic with 8 partitions.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Checks that commands are linearizable and applied once, while 20 clients retry through faults.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests gapless invoice numbers (invoicing.lua) under load, with kills and power cuts.
 

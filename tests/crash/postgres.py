@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that PostgreSQL commits reach a job once and in order, while both sides are killed.
 
@@ -78,12 +78,12 @@ class Outbox:
             rows :where "aggregateid == '0'" :select {{ n = "payload.n" }}
                  :into(table "marks" [[ n integer primary key ]])"""
 
-    def end_round(self, c: "Campaign") -> None:
+    def end_round(self, c: Campaign) -> None:
         """Lets leat catch up, so that the next kill does not hit it while it is disconnected."""
         n = c.app.one("select change(0, 1, 0); select n from aggregates where id = 0")
         c.wait("the last event is read", lambda: c.read(f"select n from marks where n = {n}"))
 
-    def result(self, c: "Campaign") -> str:
+    def result(self, c: Campaign) -> str:
         c.kill_leat(None)
         c.server.settled("shop")
         got, want = defaultdict(list), defaultdict(list)
@@ -138,7 +138,7 @@ class Capture:
         copy("lines", "ord integer, line integer, n integer, primary key (ord, line)")"""
     comparisons = rows = 0
 
-    def end_round(self, c: "Campaign") -> None:
+    def end_round(self, c: Campaign) -> None:
         self.comparisons += 1
         tables = {"customers": ["id", "n", "coalesce(note, 'null')"],
                   "orders": ["id", "customer", "n"], "lines": ["ord", "line", "n"]}
@@ -158,7 +158,7 @@ class Capture:
                                       f"and has {len(got - want)} others")
             self.rows += len(want)
 
-    def result(self, c: "Campaign") -> str:
+    def result(self, c: Campaign) -> str:
         trace = Path(c.server.trace_path).read_text()
         if "is read again" in trace:
             raise DifferenceError(f"a table was read again, which hides lost changes:\n{trace}")
@@ -202,7 +202,7 @@ class Migrations:
         self.columns: dict[str, list[str]] = {name: [] for name in self.names}
         self.statements = 0
 
-    def migrate(self, c: "Campaign") -> None:
+    def migrate(self, c: Campaign) -> None:
         self.statements += 1
         t, new, at = c.rng.choice(self.names), f"c{self.statements}", 1000 + self.statements
         extra, bounds = self.columns[t], f"for values from ({at}) to ({at + 1})"
@@ -229,22 +229,22 @@ class Migrations:
         }[kind]:
             c.app.sql(statement)
 
-    def end_round(self, c: "Campaign") -> None:
+    def end_round(self, c: Campaign) -> None:
         n = c.app.one("select change(0, 0, 1), change(0, 1, 1); select n from owners where id = 0")
         c.wait("the last change is read",
                lambda: c.read(f"select 1 from parted where id = 0 and n = {n}"))
 
-    def published(self, c: "Campaign", name: str) -> dict[str, list[Any]]:
+    def published(self, c: Campaign, name: str) -> dict[str, list[Any]]:
         versions = defaultdict(list)
         for record in c.server.consume(f"{name}.out", "--json"):
             versions[record["key"]].append(record["value"])
         return versions
 
-    def has_converged(self, c: "Campaign", name: str) -> bool:
+    def has_converged(self, c: Campaign, name: str) -> bool:
         rows = json.loads(c.app.one(f"select json_object_agg(id, r) from {name} r"))
         return bool(rows == {key: v[-1] for key, v in self.published(c, name).items() if v[-1]})
 
-    def result(self, c: "Campaign") -> str:
+    def result(self, c: Campaign) -> str:
         for name in self.names:
             c.wait(f"the topic {name} has the rows", functools.partial(self.has_converged, c, name))
             got, want = defaultdict(list), defaultdict(list)

@@ -60,7 +60,7 @@ def error_codes(answer: object) -> Iterator[int]:
 class Client:
     """An idempotent producer of compacted records."""
 
-    def __init__(self, load: "Transactions", number: int, manner: str) -> None:
+    def __init__(self, load: Transactions, number: int, manner: str) -> None:
         self.load, self.number, self.manner = load, number, manner
         self.random = random.Random(f"{load.seed}/{number}")
         self.name: str | None = None  # the transactional id
@@ -150,7 +150,7 @@ class Client:
 
 
 class Transactor(Client):
-    def __init__(self, load: "Transactions", number: int, manner: str, raises_epoch: bool) -> None:
+    def __init__(self, load: Transactions, number: int, manner: str, raises_epoch: bool) -> None:
         super().__init__(load, number, manner)
         self.name = self.group = f"client{number}"
         self.raises_epoch = raises_epoch

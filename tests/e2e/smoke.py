@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Smoke test: records from a Kafka client pass through a job exactly once, across a kill -9."""
 import json

@@ -22,6 +22,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("LEAT_DOWNLOADS", ROOT / "build/downloads")).resolve()
+PYTHON_VERSION = (ROOT / ".python-version").read_text().strip()
 KAFKA_3, KAFKA_4 = "3.9.2", "4.4.0"
 SKIPPED = 77
 
@@ -35,7 +36,7 @@ class Download:
 
 
 # Installing pip into each virtual environment would take longer than installing most packages.
-VENV = "/usr/bin/python3 -m venv --without-pip ."
+VENV = '"$PYTHON" -m venv --without-pip .'
 PIP = "../pip/bin/pip --python bin/python --disable-pip-version-check"
 INSTALL = f'{PIP} install --only-binary :all: --requirement "$1"'
 
@@ -77,13 +78,24 @@ def conda(packages: str, *sources: str) -> Download:
 
 
 DOWNLOADS = {
-    "pip": Download("/usr/bin/python3 -m venv ."),
+    # The environment of all tests. It needs no network, and finds the libraries if they exist.
+    "python": Download(
+        f'{VENV}; cp "$1" lib/python*/site-packages; '
+        'ln -s "$(pkg-config --variable=libdir sqlite3)/libsqlite3.so" lib',
+        ("install/sitecustomize.py",)),
+    "libraries": Download(
+        '../pip/bin/pip --disable-pip-version-check install --only-binary :all: --target . '
+        '--requirement "$1"', ("install/libraries.txt",), after=("python", "pip")),
+    "pip": Download('"$PYTHON" -m venv .'),
     "linters": pypi("tools/linters.txt"),
     "python-clients": pypi("interop/clients/clients.txt"),
-    # A directory for PYTHONPATH, which Debian's clients use too.
-    "aiokafka": pypi("interop/clients/python/requirements.txt", "--no-deps --target packages"),
+    # A directory for PYTHONPATH. lz4 has no wheel for this Python, but compiles in seconds.
+    "aiokafka": pypi("interop/clients/python/requirements.txt",
+                     "--no-binary lz4 --no-deps --target packages"),
     "serializers": pypi("interop/clients/serializers.txt"),
-    "serializers-2.11": pypi("interop/clients/serializers-2.11.txt"),
+    # This older client has wheels only for an older Python, such as Debian's.
+    "serializers-2.11": Download(f"PYTHON=/usr/bin/python3; {VENV}; {INSTALL}",
+                                 ("interop/clients/serializers-2.11.txt",), after=("pip",)),
     "serializers-protobuf": pypi("interop/clients/serializers-protobuf.txt"),
     "pandas": pypi("interop/clients/dataframes.txt"),
     "sqlite-tools": pypi("interop/clients/sqlite_tools.txt"),
@@ -129,7 +141,7 @@ def missing_tool(name: str) -> str | None:
 def digest(name: str) -> str:
     """Hashes the download's inputs, and its location, which virtual environments store."""
     download = DOWNLOADS[name]
-    result = hashlib.sha256(f"{CACHE}\n{download.recipe}".encode())
+    result = hashlib.sha256(f"{CACHE}\n{PYTHON_VERSION}\n{download.recipe}".encode())
     for source in (ROOT / "tests" / source for source in download.sources):
         for file in sorted(source.rglob("*")) if source.is_dir() else [source]:
             if file.is_file():
@@ -160,6 +172,7 @@ def fetch(name: str) -> None:
         directory.mkdir()
         sources = [ROOT / "tests" / source for source in download.sources]
         done = subprocess.run(["sh", "-ec", download.recipe, name, *sources], cwd=directory,
+                              env=os.environ | {"PYTHON": os.path.realpath(sys.executable)},
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, errors="replace")
         if done.returncode != 0:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that run-test fails skipped tests, idle failpoints and controls that prove nothing."""
 

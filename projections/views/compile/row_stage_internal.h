@@ -21,7 +21,7 @@
 // Appends `item` to an array in the arena that has only ever grown by this macro.
 #define ROW_PUSH(a, array, n, item)                                                                \
     do {                                                                                           \
-        (array) = row_grow((a), (void *)(array), (n), sizeof(__typeof__(*(array))));               \
+        (array) = row_grow((a), (void *)(array), (n), sizeof(typeof(*(array))));                   \
         (array)[(n)] = (item);                                                                     \
         (n)++;                                                                                     \
     } while (0)

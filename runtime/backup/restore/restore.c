@@ -232,7 +232,7 @@ static int lower_version(const char *path, struct err *e)
     struct buf text = BUF_EMPTY;
     int rc = io_file_load(path, SIZE_MAX, &text, e);
 
-    _Static_assert(DATADIR_NODE == 4 && DATADIR_EMBEDDED == 2, "the texts below name the formats");
+    static_assert(DATADIR_NODE == 4 && DATADIR_EMBEDDED == 2, "the texts below name the formats");
     if (rc == 0 && bytes_eq_str(buf_bytes(&text), "leat data 4\n"))
         rc = io_file_store(path, BYTES_LIT("leat data 2\n"), e);
     buf_deinit(&text);

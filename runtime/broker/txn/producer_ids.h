@@ -8,7 +8,6 @@
 
 #include "runtime/base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct broker;

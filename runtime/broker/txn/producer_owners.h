@@ -15,7 +15,6 @@
 #ifndef LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 #define LEAT_BROKER_TXN_PRODUCER_OWNERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

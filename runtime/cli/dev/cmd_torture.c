@@ -20,7 +20,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/cli/dev/torture_input.h"
 
-_Static_assert((int)COMMAND_VALUES_MAX <= TORTURE_CHECKS_MAX, "every option may be a check");
+static_assert((int)COMMAND_VALUES_MAX <= TORTURE_CHECKS_MAX, "every option may be a check");
 
 enum { SEEDS_DEFAULT = 1000 };
 #define ADVANCE_MS_MAX (INT64_C(36500) * 86400000)

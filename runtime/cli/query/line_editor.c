@@ -26,7 +26,7 @@ enum { KEY_CANCEL = 0x03, KEY_LITERAL = 0x16 }; // Ctrl-C and Ctrl-V
 // clang-format on
 
 struct prompt {
-#define X(name) __typeof__(name) *(name);
+#define X(name) typeof(name) *(name);
     LIBEDIT_FUNCTIONS(X)
 #undef X
     EditLine *editor; // libedit's state; NULL while line editing is off
@@ -41,7 +41,7 @@ struct prompt {
 // --- libedit callbacks ---
 
 // libedit's el_get. It is global, because callbacks need it to find their struct prompt.
-static __typeof__(el_get) *editor_get;
+static typeof(el_get) *editor_get;
 
 static struct prompt *prompt_of(EditLine *editor)
 {

@@ -4,7 +4,6 @@
 #ifndef LEAT_CLI_SERVER_PARTITION_DAMAGE_H
 #define LEAT_CLI_SERVER_PARTITION_DAMAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // Asks the server, if one runs, to scrub the partition, so that it finds the damage too.

@@ -10,8 +10,6 @@
 #ifndef LEAT_CLI_SERVER_SIGNALS_H
 #define LEAT_CLI_SERVER_SIGNALS_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 int signals_catch(struct err *e) LEAT_CHECKED;

@@ -9,7 +9,7 @@
 
 enum { HEIGHT = 10, WIDTH_MAX = 80, AXIS_WIDTH = 12, NAME_WIDTH = 14, LABEL_WIDTH = 26 };
 
-_Static_assert((int)PLOT_LINES_MAX <= (int)HEIGHT, "each label has a row of its own");
+static_assert((int)PLOT_LINES_MAX <= (int)HEIGHT, "each label has a row of its own");
 
 struct drawn_line {
     double values[WIDTH_MAX];

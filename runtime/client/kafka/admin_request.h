@@ -5,8 +5,6 @@
 #ifndef LEAT_CLIENT_KAFKA_ADMIN_REQUEST_H
 #define LEAT_CLIENT_KAFKA_ADMIN_REQUEST_H
 
-#include <stdbool.h>
-
 #include "runtime/client/kafka/rdk.h"
 
 struct admin_request {

@@ -4,8 +4,6 @@
 #ifndef LEAT_CLIENT_KAFKA_ADVERTISED_LISTENER_CHECK_H
 #define LEAT_CLIENT_KAFKA_ADVERTISED_LISTENER_CHECK_H
 
-#include <stdbool.h>
-
 #include "runtime/client/kafka/rdk.h"
 
 struct advertised {

@@ -11,7 +11,6 @@
 #ifndef LEAT_CLIENT_KAFKA_PRODUCER_DELIVERIES_H
 #define LEAT_CLIENT_KAFKA_PRODUCER_DELIVERIES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -30,7 +30,6 @@
 #ifndef LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 #define LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/lease_step.h"

@@ -6,7 +6,6 @@
 #ifndef LEAT_CONNECT_KAFKA_EXTERNAL_CLUSTER_H
 #define LEAT_CONNECT_KAFKA_EXTERNAL_CLUSTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/uuid.h"

@@ -6,7 +6,6 @@
 #ifndef LEAT_CONNECT_KAFKA_PROCESS_CLOCKS_H
 #define LEAT_CONNECT_KAFKA_PROCESS_CLOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PROCESS_CLOCK_SKEW_MS_MAX = 5000 }; // the same limit as between the nodes of a cluster

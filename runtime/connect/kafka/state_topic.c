@@ -31,7 +31,7 @@ struct record_key {
     struct uuid log;
 };
 
-_Static_assert(sizeof(struct record_key) == 18, "the key is stored as it is in memory");
+static_assert(sizeof(struct record_key) == 18, "the key is stored as it is in memory");
 
 struct state_topic {
     struct state_log log;

@@ -14,7 +14,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_COMMIT_PACING_H
 #define LEAT_CONNECT_POSTGRES_COMMIT_PACING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // All zero at the start. Times are from the monotonic clock.

@@ -31,7 +31,7 @@ enum { ADDRESS_SIZE = 8192, COLUMNS_MAX = 1664 }; // PostgreSQL allows 1664 resu
 enum { SQLSTATE_SIZE = 6, UNSENT_BYTES_MAX = 256 << 10 };
 
 struct pg_connection {
-#define X(name) __typeof__(name) *name;
+#define X(name) typeof(name) *name;
     PQ_FUNCTIONS(X)
     PQ_SINK_FUNCTIONS(X)
 #undef X

@@ -6,7 +6,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_REPLICATION_SLOT_CONTINUITY_H
 #define LEAT_CONNECT_POSTGRES_REPLICATION_SLOT_CONTINUITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // The two printf arguments for "%X/%X", PostgreSQL's notation for an LSN.

@@ -19,7 +19,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_STREAM_FAILURE_H
 #define LEAT_CONNECT_POSTGRES_STREAM_FAILURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum stream_outlook { STREAM_RETRIES, STREAM_KEEPS_FAILING, STREAM_STUCK };

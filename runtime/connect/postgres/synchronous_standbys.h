@@ -9,7 +9,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_SYNCHRONOUS_STANDBYS_H
 #define LEAT_CONNECT_POSTGRES_SYNCHRONOUS_STANDBYS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // Returns whether a value of synchronous_standby_names matches a client's application_name.

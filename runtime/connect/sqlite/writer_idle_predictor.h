@@ -5,7 +5,6 @@
 #ifndef LEAT_CONNECT_SQLITE_WRITER_IDLE_PREDICTOR_H
 #define LEAT_CONNECT_SQLITE_WRITER_IDLE_PREDICTOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { OUTBOX_GAPS = 32 };

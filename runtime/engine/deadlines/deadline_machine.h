@@ -20,7 +20,6 @@
 #ifndef LEAT_ENGINE_DEADLINES_DEADLINE_MACHINE_H
 #define LEAT_ENGINE_DEADLINES_DEADLINE_MACHINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { DEADLINE_FORCED_MS = 1000, DEADLINE_POLL_MS = 50 };

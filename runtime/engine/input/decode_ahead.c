@@ -11,7 +11,7 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/expr/expr.h"
 
-_Static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_STRIPES, "each worker has a crash marker");
+static_assert((int)POOL_WORKERS_MAX <= (int)FLIGHT_STRIPES, "each worker has a crash marker");
 
 enum {
 #if LEAT_TESTING

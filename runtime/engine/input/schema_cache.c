@@ -5,7 +5,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/schema/subject_topic.h"
 
-_Static_assert(SCHEMA_CACHE_MAX < SCHEMA_PROGRAMS_MAX, "decode-ahead must never evict a program");
+static_assert(SCHEMA_CACHE_MAX < SCHEMA_PROGRAMS_MAX, "decode-ahead must never evict a program");
 
 static int not_cached(struct err *e)
 {

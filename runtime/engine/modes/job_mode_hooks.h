@@ -21,7 +21,6 @@
 #ifndef LEAT_ENGINE_MODES_JOB_MODE_HOOKS_H
 #define LEAT_ENGINE_MODES_JOB_MODE_HOOKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -11,8 +11,6 @@
 #ifndef LEAT_ENGINE_PACING_JOB_PACING_H
 #define LEAT_ENGINE_PACING_JOB_PACING_H
 
-#include <stdbool.h>
-
 #include "runtime/engine/pacing/pacer.h"
 
 struct job;

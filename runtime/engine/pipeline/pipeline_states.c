@@ -161,7 +161,7 @@ DIRECT(scan_due, (each, arg, e), each_row each, void *arg, struct err *e)
 
 void pipeline_wrap_states(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct states_ops) == 15 * sizeof(void *), "wrap every function");
+    static_assert(sizeof(struct states_ops) == 15 * sizeof(void *), "wrap every function");
     WRAP(open);
     WRAP(get);
     WRAP(get_many);

@@ -342,7 +342,7 @@ DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
 void pipeline_wrap_store(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct store_ops) == 46 * sizeof(void *), "wrap every function");
+    static_assert(sizeof(struct store_ops) == 46 * sizeof(void *), "wrap every function");
     WRAP(begin);
     WRAP(savepoint);
     WRAP(release);

@@ -216,7 +216,7 @@ static int wrap_tap(struct tables *t, struct table_tap *tap, struct err *e)
 // watch, due, expire and expires stay NULL: see pipeline_suits.
 void pipeline_wrap_tables(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct tables_ops) == 18 * sizeof(void *), "wrap every function");
+    static_assert(sizeof(struct tables_ops) == 18 * sizeof(void *), "wrap every function");
     WRAP(prepare);
     WRAP(run);
     p->tables_ops.get = wrap_get;

@@ -16,7 +16,6 @@
 #ifndef LEAT_ENGINE_PROGRESS_JOB_PROGRESS_H
 #define LEAT_ENGINE_PROGRESS_JOB_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PROGRESS_ENTRIES_MAX = 1024, PROGRESS_BYTES_MAX = 1 << 20 };

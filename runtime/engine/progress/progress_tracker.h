@@ -5,8 +5,6 @@
 #ifndef LEAT_ENGINE_PROGRESS_PROGRESS_TRACKER_H
 #define LEAT_ENGINE_PROGRESS_PROGRESS_TRACKER_H
 
-#include <stdbool.h>
-
 struct job;
 
 // Notes the ends of the sources that do not cover the wanted time yet. Call it before a step.

@@ -5,7 +5,6 @@
 #ifndef LEAT_ENGINE_RESTORE_RESTORE_STATE_H
 #define LEAT_ENGINE_RESTORE_RESTORE_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/err.h"

@@ -21,7 +21,6 @@
 #ifndef LEAT_JOBS_DEPLOY_FILE_PRECEDENCE_H
 #define LEAT_JOBS_DEPLOY_FILE_PRECEDENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/datadir/job_path.h"

@@ -287,7 +287,7 @@ int parked_set_load(struct parked_set *l, struct err *e)
 // Compares two ids, or records, which begin with their id.
 static int compare_ids(const void *a, const void *b)
 {
-    _Static_assert(offsetof(struct parked_record, row.id) == 0, "a record begins with its id");
+    static_assert(offsetof(struct parked_record, row.id) == 0, "a record begins with its id");
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
 
     return (x > y) - (x < y);

@@ -353,7 +353,7 @@ void erased_values_add_row_cell(struct erased_values *v, const struct erased_cel
 {
     struct digest d = cell_digest(c);
 
-    _Static_assert(SAVED_BYTES == ERASURE_FINDING_BYTES, "a new version filters the findings");
+    static_assert(SAVED_BYTES == ERASURE_FINDING_BYTES, "a new version filters the findings");
     d.anchor = ERASURE_FINDING_OF_ROW;
     if (erased_values_size(v) < CELLS_MEMORY_MAX)
         insert(v, d);

@@ -6,7 +6,6 @@
 #ifndef LEAT_PLAN_EDITIONS_EDITIONS_H
 #define LEAT_PLAN_EDITIONS_EDITIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/plan/editions/edition_numbers.h"
@@ -153,7 +152,7 @@ enum language_rule {
 
 // A set of rules is a uint64_t. No set or number of a rule is stored or transmitted.
 #define RULE_BIT(rule) (UINT64_C(1) << (unsigned)(rule))
-_Static_assert(EDITION_RULES <= 64, "a set of rules needs more bits");
+static_assert(EDITION_RULES <= 64, "a set of rules needs more bits");
 
 struct edition_rule {
     const char *name;

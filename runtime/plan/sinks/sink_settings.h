@@ -5,7 +5,6 @@
 #ifndef LEAT_PLAN_SINK_SETTINGS_H
 #define LEAT_PLAN_SINK_SETTINGS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef LEAT_SCHEMA_PROTOBUF_PB_PARSER_MODULE_H
 #define LEAT_SCHEMA_PROTOBUF_PB_PARSER_MODULE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct pb_module_file {

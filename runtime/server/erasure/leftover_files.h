@@ -4,8 +4,6 @@
 #ifndef LEAT_SERVER_ERASURE_LEFTOVER_FILES_H
 #define LEAT_SERVER_ERASURE_LEFTOVER_FILES_H
 
-#include <stdbool.h>
-
 #include "runtime/base/err.h"
 
 // The file in a replicated shard's directory with the purge mark of its last sweep.

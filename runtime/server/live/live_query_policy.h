@@ -5,7 +5,6 @@
 #ifndef LEAT_SERVER_LIVE_LIVE_QUERY_POLICY_H
 #define LEAT_SERVER_LIVE_LIVE_QUERY_POLICY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef LEAT_SERVER_MONITOR_METRIC_TABLE_H
 #define LEAT_SERVER_MONITOR_METRIC_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { METRIC_LABELS_MAX = 2 };

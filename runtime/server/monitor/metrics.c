@@ -276,7 +276,7 @@ struct route_sum {
 
 static void add_stats(struct route_sum *sum, const struct http_stats *f)
 {
-    _Static_assert((int)HTTP_BUCKETS <= (int)HISTOGRAM_BOUNDS, "the counts have room");
+    static_assert((int)HTTP_BUCKETS <= (int)HISTOGRAM_BOUNDS, "the counts have room");
     for (int i = 0; i < HTTP_BUCKETS; i++)
         sum->durations.up_to[i] += f->buckets[i];
     sum->durations.count += f->count;

@@ -181,7 +181,7 @@ class Flink:
     def __init__(self, bench: Table):
         self.bench = bench
 
-    def __enter__(self) -> "Flink":
+    def __enter__(self) -> Flink:
         # The JVM unpacks the native libraries of RocksDB and SQLite into its temporary directory.
         command = ["java", *JVM, f"-Djava.io.tmpdir={self.bench.fresh('flink/jvm')}", "-cp",
                    f"{BUILT}/target/lib/*:{BUILT}/target/classes", "leatbench.FlinkBench"]

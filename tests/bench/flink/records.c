@@ -14,7 +14,6 @@
 #include <inttypes.h>
 #include <librdkafka/rdkafka.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """make bench: a materialized foreign-key join beside Kafka Streams and Flink SQL.
 

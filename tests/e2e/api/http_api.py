@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests behaviour common to all HTTP routes: permissions, sessions, formats and routing."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the ways in which HTTP produce reaches the broker: without a worker, in process on a
 worker, and over TCP, which is the plain path."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A page of a merged query reads one page in each shard, and equals that of all merged rows."""
 

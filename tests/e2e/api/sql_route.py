@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests POST /v1/jobs/J/sql: when it is enabled, its result formats, and its errors."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A statement that times out has status 422 from edition 5 on. The rule is timeout-status."""
 

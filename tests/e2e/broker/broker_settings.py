@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests broker and topic settings: their precedence, and that changes apply immediately."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Requests that name very many topics and groups, or the same one again and again. The tests check
 results, files and memory; tests/bench/scaling.py measures the CPU time."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Frames that no client sends. Whatever arrives, the server closes that connection at most, appends
 nothing that was not a whole valid request, and keeps serving the others within its memory.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests topic settings, retention, deletion, and having more partitions than file descriptors."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests Kafka transactions with raw requests (fencing, offsets, crashes), and their command."""
 import copy

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the conventions in docs/operate/cli.md: server discovery, table output and help."""
 import json

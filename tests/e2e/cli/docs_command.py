@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat docs`: pages and their old names, the glossary, the search and the man pages."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests what `leat check`, `leat test` and `leat plan` say about common mistakes and edits."""
 import sys

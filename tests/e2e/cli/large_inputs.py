@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Commands and routes on wide files, long topics, nested schemas and many parked records. The tests
 check results; tests/bench/scaling.py measures CPU time and memory."""

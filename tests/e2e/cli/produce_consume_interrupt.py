@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an interrupted `leat produce` or `leat consume` reports progress and can resume."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the query shell, on an 80x24 terminal and on pipes, and shell completion.
 
@@ -57,7 +57,7 @@ class Shell(Screen):
     def __init__(self, **env: str) -> None:
         super().__init__(binary(), "query", env={"LEAT_DATA": server.data, **env})
 
-    def __enter__(self) -> "Shell":
+    def __enter__(self) -> Shell:
         return self
 
     def ask(self, line: str, answer: str) -> str:

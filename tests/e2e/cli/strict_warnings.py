@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the warnings of `leat test` and `leat check`, and the effect of --strict."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that `leat top`, `leat run` and `leat status` show problems first on an 80x24 terminal."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that `leat torture` finds injected bugs, passes their fixes, and validates invariants."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Injects faults into three nodes under load, and checks that nothing acknowledged is harmed.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs Kafka client libraries and Kafka's tools against three nodes whose leader keeps failing.
 

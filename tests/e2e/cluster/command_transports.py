@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs each verb of dlq, outbox, inputs and storage over each transport, and compares the JSON."""
 import json

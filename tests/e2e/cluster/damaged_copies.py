@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Damages one node's files of a job. No wrong total is served, and the node repairs its copy."""
 import sqlite3

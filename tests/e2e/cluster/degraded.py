@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What a node says when it lacks something: its peers, the leader's files, or a majority."""
 import json

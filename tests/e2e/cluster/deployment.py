@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the StatefulSet of examples/kubernetes behind the HAProxy of examples/haproxy.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A replicated job keeps reading PostgreSQL during a build and a hold, also across takeovers."""
 import sys

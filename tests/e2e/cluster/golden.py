@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Opens the stored samples of a cluster's data, which tests/golden/data/nodes.py has written."""
 

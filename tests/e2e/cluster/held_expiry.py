@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Nothing is deleted by age, and the server warns, after its clock has jumped ahead or if it starts
 with a clock that is far ahead.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests jobs in a cluster: takeovers, forwarding, deploying, shards, seeds and backups."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A node whose disk has lost records cannot take them from the others, even if it is elected."""
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Operating a cluster: forming it, replacing, adding and removing nodes, upgrading, recovering."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The file of peer secrets: which keys a process accepts, and the manual's rotation under load."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A new owner ends the PostgreSQL sessions of the owner that it has deposed, and no others."""
 import re

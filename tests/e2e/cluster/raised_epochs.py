@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A leader epoch that is raised to one of the cluster's past replaces no acknowledged record."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The default retention waits for the unread input of deployed jobs, and any retention warns before
 it deletes such input.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Console sessions and rotated tokens on every node of a cluster, as behind a load balancer."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The shards of a job switch together on three nodes, also across a change of the leader."""
 import signal

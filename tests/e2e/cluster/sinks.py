@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Fails a cluster's leader over while it delivers to a flaky receiver and to PostgreSQL.
 

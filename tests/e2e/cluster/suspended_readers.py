@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Suspends the commands that read a job's files, at each open, and moves the job meanwhile."""
 import itertools

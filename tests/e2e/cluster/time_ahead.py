@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A job whose time has run ahead is reported, and `leat time set-back` returns it to the clock.
 

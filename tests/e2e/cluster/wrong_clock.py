@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A node whose clock differs from the others' is reported, and does not lead. A single
 server whose clock jumps ahead keeps its records.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests commands over HTTP and with `leat send`: every status, waiting, scopes and OpenAPI."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the events of entities stay facts through rebuilds, rollbacks, replays, kills and the
 loss of the job database."""

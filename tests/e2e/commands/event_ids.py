@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an event which is decided again after a restore is delivered under its old id, and
 that another event never is."""

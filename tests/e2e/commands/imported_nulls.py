@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the warning for a null in an imported event, which `leat check` cannot foresee."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the broker protects the topic of a job's events, and that leat watches it on an
 external cluster.

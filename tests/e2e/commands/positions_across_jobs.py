@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests read-your-writes through other jobs. The write takes two paths, of two and three hops, and
 one job on them is part of a cycle:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """An entity without `evolve` keeps its version, and gains a state only by a rebuild."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests change data capture (from.table): a job's rows converge to those in PostgreSQL."""
 import re

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Replays the records of a real Debezium, in its three encodings, without Java or PostgreSQL.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Generates histories of a PostgreSQL server that crashes, restarts and is restored from its files.
 

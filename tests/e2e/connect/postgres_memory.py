@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a PostgreSQL snapshot and transaction of LEAT_MB MB each need far less memory.
 

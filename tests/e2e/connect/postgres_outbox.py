@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a job reads each committed row of a PostgreSQL outbox once, or reports why not."""
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a job does not disturb PostgreSQL's synchronous replication or a connection pool."""
 import sys

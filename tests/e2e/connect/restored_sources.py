@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, a job that reads PostgreSQL loses no row or deletion, and repeats its ids."""
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """After a restore or a lost database, a job loses and repeats no row of a SQLite outbox."""
 import shutil

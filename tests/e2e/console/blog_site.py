@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Drives the blog's static page, and the code of docs/jobs/browser.md, on an origin of their own.
 

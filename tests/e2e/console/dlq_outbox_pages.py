@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the console's dead-letter ("Parked") and Outbox pages: actions and CSRF protection.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `personal` and ctx:erase(): every database of a job knows the erasures of its events."""
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat purge` and its task: a purge covers what was previewed, and continues by itself."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A purge clears system tables and dead letters, spares other people's, and names what stays."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Redactions hold against stale and damaged files, and nothing takes them for damage."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """An interrupted replay leaves no copy of a job's data in $TMPDIR for good."""
 import os

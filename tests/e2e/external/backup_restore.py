@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests jobs whose database and topics differ in age (see docs/rules/backups.md)."""
 import itertools

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that client properties reach librdkafka or are rejected, and that no secret is printed.
 Also tests that `leat plan` inspects an external cluster without writing records to it."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Damages a standby's and then the owner's copy of a job that is replicated through Kafka."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests how a server hosts replicated jobs: takeovers, deploying, rebuilds and restores."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the three terminals of docs/operate/failover.md verbatim, in a network namespace."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests reloads, `leat deploy` and `leat retire`, with and without shards and replication."""
 import json

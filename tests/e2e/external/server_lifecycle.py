@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests a server on an external cluster: settings, status, reloads and cluster identity checks."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the tests of a job with shards (tests/e2e/jobs/shards.py) on an external cluster."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests replicated jobs by forcing takeovers while their input continues.
 
@@ -75,7 +75,7 @@ STOPPED_S = 3     # a deposed owner's job may show as stopped until its process 
 class Group:
     """The processes of one job, with its input and outputs; `stack` shuts them down."""
 
-    def __init__(self, campaign: "Campaign", number: int, kind: str, stack: contextlib.ExitStack):
+    def __init__(self, campaign: Campaign, number: int, kind: str, stack: contextlib.ExitStack):
         self.campaign, self.number, self.kind, self.stack = campaign, number, kind, stack
         self.args, self.kafka = campaign.args, campaign.kafka
         self.rng = random.Random(self.args.seed * 1000 + number)

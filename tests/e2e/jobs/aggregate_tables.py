@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests queries on an aggregate's table: values print as stored, but compare and sort by type."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A skip or an edit amends the input of every version and restore, until a user undoes it."""
 import json

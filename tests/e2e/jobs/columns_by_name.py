@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the position of a column does not matter to a change, and that a new topic or a new
 column of a Debezium copy needs no intervention."""

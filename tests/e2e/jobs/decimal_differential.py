@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests random decimals of up to 38 digits in expressions, Lua, aggregates, tables and SQL.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Parked records: looked at, tried again, mended and skipped; by a server, without one, and across
 its deaths."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests event time: loading old data, reporting late records, and the cost of sliding windows."""
 import json

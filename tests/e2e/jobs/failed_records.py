@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests what a dead letter names, the exit code of a failed retry, and the cost of many retries."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A result that lacks deleted records says so in `leat plan`, the log, status and `leat why`."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A new version keeps the running version's parked records parked, and finds the records
 that users have skipped or edited."""

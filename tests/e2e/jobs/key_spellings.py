@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an operator warns if it keeps the spellings of a key apart or merges true and 1."""
 

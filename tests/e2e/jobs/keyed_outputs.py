@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that keyed outputs equal their rows after a switch, a rollback or a reload."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `process` on several threads (runtime/engine/stripes/stripes.h) in a server: its results,
 and functions that fail, crash the process, never end or need much memory."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A record that is late but processed is counted and shown, and fails checks from edition 5 on."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a job recognizes its own records: after the loss of its database it publishes each
 output once or waits for a decision, and a switch does not compare the records of clients."""

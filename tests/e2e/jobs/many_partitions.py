@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests a lagging job that publishes to many partitions, where several batches share one fsync."""
 import sys

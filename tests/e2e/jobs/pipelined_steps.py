@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests where a job with a writer thread ends its steps, and what its cached lookups return."""
 import contextlib

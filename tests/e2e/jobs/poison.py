@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Records that end the server's process. It is started again and again, as a supervisor
 would; after the third time each, they are parked and everything else has been done once."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests building a new job version in shadow mode: the switchover loses or repeats no output."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that unexplained table differences prevent an automatic switchover to a new version."""
 import contextlib

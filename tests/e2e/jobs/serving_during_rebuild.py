@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests which version of a job serves queries and commands while a new version is being built."""
 import contextlib

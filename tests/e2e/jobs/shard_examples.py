@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The examples and NEXMark's jobs with six shards, in copies with the declarations that they need.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests which jobs `leat check --shards` accepts, and that `leat test --shards` runs them."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests jobs with shards in one server: partitions, the key check, restarts, reloads and versions.
 

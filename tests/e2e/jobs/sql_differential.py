@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Differential test of SELECT over time, decimal and bool columns against plain SQLite.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a job's own SQL has SQLite's default limits on every path, and that ad hoc SQL is
 bounded."""

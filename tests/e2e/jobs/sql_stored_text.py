@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests SQL over dates and decimals that are stored as strings, and views in other programs."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests buffered writes to tables against the plain path, and a rebuild's deferred indexes."""
 import contextlib

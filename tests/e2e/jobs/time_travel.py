@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests time travel and row lineage: `leat why`, `leat replay` and `leat query --at`.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A job reports late versions, unclear local times, and retentions that grow too late."""
 import sys

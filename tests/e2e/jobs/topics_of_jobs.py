@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Jobs and their topics: who makes them, which partition a record goes to, where reading starts."""
 import json

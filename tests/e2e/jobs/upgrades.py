@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Jobs that change: `leat plan`, and `leat run` that reloads what is saved.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the commands around materialized views: check, test, explain, status, why, reload, state
 migration, rollback and backup."""

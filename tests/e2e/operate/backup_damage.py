@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A backup verifies the batches that it copies, and removes no older backup if one is damaged."""
 import json

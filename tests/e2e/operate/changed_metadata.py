@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A single server reports a meta.db that fails its checksum, and deletes nothing until the file is
 accepted."""

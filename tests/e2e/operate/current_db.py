@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests a job's database as other programs see it: the link current.db, a program that keeps an
 old version open, and one that writes. The test's own process is that program."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests how diagnostics are reported: by `leat check`, in the log and in the status, until their
 advice is followed or they are acknowledged."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests page sizes, the return of free pages, held write-ahead logs and `leat storage`."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the manual by running its examples against an installed leat.
 
@@ -67,7 +67,7 @@ await() { until eval "$*" >/dev/null 2>&1; do sleep 0.05; done; }
 stop_server() { [ -z "$server" ] || { kill $server; wait $server; server=; }; }
 start_postgres() {
     coproc POSTGRES { cd "$SOURCES"
-                      exec setsid /usr/bin/python3 -m tests.support.postgres_test_server; }
+                      exec setsid python3 -m tests.support.postgres_test_server; }
     read -r SHOP <&"${POSTGRES[0]}"
     export SHOP
 }

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, one decision resumes every job, and only what it has announced is lost or
 repeated."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A server's life: starts, ends, crashes, and what it refuses to start on."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the tours in leat's README and in the README created by `leat init`, verbatim.
 

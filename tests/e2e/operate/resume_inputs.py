@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A job reads every record that gets a lost one's offset, and `leat inputs resume` reaches the
 version that has stopped."""

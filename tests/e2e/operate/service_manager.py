@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests running under a service manager: readiness notification, and reloading jobs on SIGHUP."""
 import json

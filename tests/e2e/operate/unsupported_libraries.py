@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """leat refuses a library that breaks an assumption, when it is configured or first used.
 
@@ -40,7 +40,7 @@ class LibraryTest(unittest.TestCase):
 
     def compile(self, source: str, *options: str) -> None:
         (self.dir / "wrapper.c").write_text(source)
-        self.call("cc", "-std=gnu11", "-fPIC", "wrapper.c", *options)
+        self.call("cc", "-std=gnu23", "-fPIC", "wrapper.c", *options)
 
 
 class AtFirstUse(LibraryTest):
@@ -110,7 +110,7 @@ class AtFirstUse(LibraryTest):
 class WhenConfigured(LibraryTest):
     def configure(self, script: str, *options: str, fails: bool = True) -> str:
         (self.dir / "CMakeLists.txt").write_text(
-            f"""cmake_minimum_required(VERSION 3.22)
+            f"""cmake_minimum_required(VERSION 4.4)
             project(probe C)
             set(CMAKE_MODULE_PATH "{ROOT}/cmake")
             find_package(PkgConfig)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that pass-through Avro fields keep their exact bytes through operators, Lua and state."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests Debezium's change events in Avro, with format = "debezium" and without it, and the jobs
 that are refused. tests/jobs/debezium.lua covers how events are applied."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a key with a schema is identified by its value, whichever schema version wrote it."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that `leat check` warns if a null would become a schema's default, or a time be cut."""
 import json

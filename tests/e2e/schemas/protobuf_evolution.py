@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests running jobs whose Protobuf schema gains or renames fields and enum values."""
 import json

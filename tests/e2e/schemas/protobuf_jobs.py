@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests Protobuf in jobs, parked records, produce, consume, HTTP and topic validation."""
 import json

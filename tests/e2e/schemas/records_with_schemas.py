@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests producing and displaying records with schemas, in commands, routes and the DLQ."""
 import base64

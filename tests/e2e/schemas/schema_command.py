@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat schema`: previewing changes, refusing harmful ones, and a project's schema files."""
 import json

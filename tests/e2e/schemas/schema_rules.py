@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests how jobs and `leat produce` treat a subject's rules, and the reuse of a deleted id."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The audit log: each kind of event gives its record, on each port; the topic; `leat audit`.
 kafka_permission_changes.py covers the changes of topics and groups by Kafka requests."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Pages of the origins in `http_origins` may use queries and commands, and nothing else."""
 

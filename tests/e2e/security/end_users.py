@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What an end user with a JWT may do: `allow` and `claims` on queries and commands.
 

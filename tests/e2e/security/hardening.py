@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Permissions of jobs on a running server, and the process: its user, core dumps and Landlock."""
 

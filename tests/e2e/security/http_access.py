@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests what HTTP callers see and do: filtering, sessions, streams, passwords and audit records.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests `auth.jwt` with tokens from PyJWT: algorithms, refusals, rotations of keys and outages."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Sends every API that ApiVersions announces, in every version, with no credential, a wrong one and
 one that is too weak.

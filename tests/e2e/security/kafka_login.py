@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Logins on the Kafka port, with raw requests: every state, every refusal, and bad input."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Permissions of Kafka requests beyond a single request: revocation, fetch sessions, subscriptions,
 producer ids and the audit trail. tests/interop/clients/kafka_permissions.py has the error codes."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """TLS on the Kafka, HTTP and registry ports, with OpenSSL as the client, and `leat tls`."""
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Queued requests keep their bytes, unless an edit or a retry has them rendered again."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What is refused in `sinks` of leat.lua and in :http, and the sinks of `leat test`."""
 import json

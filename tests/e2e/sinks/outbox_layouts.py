@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests outboxes as applications have them: any payload, their own mark, and logical messages."""
 import contextlib

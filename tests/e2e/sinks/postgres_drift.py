@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A mirror that differs from its table is reported and can be repaired; an equal one never is."""
 import json

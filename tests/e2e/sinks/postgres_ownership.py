@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A PostgreSQL sink loses no rows to referential actions, and leaves the application's rows alone.
 

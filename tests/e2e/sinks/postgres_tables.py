@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The PostgreSQL sink on tables with triggers, rules, sequences, partitions and narrow types."""
 import re

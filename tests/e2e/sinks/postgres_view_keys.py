@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that any materialized view with a key can be mirrored, and that NULL keys are parked."""
 import sys

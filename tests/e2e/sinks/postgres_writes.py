@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The PostgreSQL sink on a real server: types, mirrors, rejected rows and schemas."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, a repeated record has its old delivery id, and a new record has a new one."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The rule free-constant-keys: one bad record does not stop a job that has a counter."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Each rule of an edition holds from that edition on, and earlier editions keep their behaviour.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What sinks get, and what a changed job sends or refuses, before edition 4 and in it.
 

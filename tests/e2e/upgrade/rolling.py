@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Rolling upgrades under load lose nothing, stop no job, and can be undone until the level rises.
 

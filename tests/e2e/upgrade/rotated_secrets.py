@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Rotated tokens and lists of peer secrets beside e0253fd2, which LEAT_BEFORE names."""
 

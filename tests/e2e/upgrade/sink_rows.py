@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The rows that a sink has sent, across releases. LEAT_BEFORE names a binary of e0253fd2.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Views, indexes, their topics and their mirrors are right after SQLite has changed."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Writes erasure-list-1.tar.gz: a held directory that has applied an earlier list.
 

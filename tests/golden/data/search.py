@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Creates and checks golden data of a job with full-text indexes, on a table and on a view.
 

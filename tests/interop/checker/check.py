@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Black-box test of a Kafka-protocol broker for lost, duplicated, reordered and dirty reads.
 

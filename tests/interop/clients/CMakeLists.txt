@@ -27,8 +27,8 @@ leat_outside_test(clients_exports@long exports.py -k exact_sum ENV LEAT_LONG=1 T
                   NEEDS pandas duckdb)
 
 # Debian's clients, and the newest ones, which send other versions of the requests.
-leat_outside_tests(clients kcat.py confluent.py kafka_python.py raw.py kip848_raw_requests.py
-                   txn_markers.py read_your_writes.py)
+leat_outside_tests(clients kcat.py raw.py kip848_raw_requests.py txn_markers.py read_your_writes.py)
+leat_outside_tests(clients confluent.py kafka_python.py WITH DEBIAN)
 leat_outside_tests(clients_newest confluent.py librdkafka_admin_api.py kip848_librdkafka.py
                    kafka_python.py WITH PIP python-clients)
 leat_outside_test(clients_read_your_writes@long read_your_writes.py --rounds 10000 TIER soak)

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the blog's generated client, and the programs of docs/jobs/applications.md as printed."""
 

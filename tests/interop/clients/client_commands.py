@@ -15,14 +15,14 @@ HERE = Path(__file__).resolve().parent
 JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m"]
 
 
-def python(driver: str, newest: bool) -> list[str]:
+def python(driver: str) -> list[str]:
     packages = downloads.path("aiokafka") / "packages"
-    program = downloads.path("python-clients") / "bin/python" if newest else "/usr/bin/python3"
+    program = downloads.path("python-clients") / "bin/python"
     return ["env", f"PYTHONPATH={packages}", str(program), "-B", str(HERE / "python" / driver)]
 
 
 def debian_python(driver: str) -> list[str]:
-    """Needs no download, and has only the codecs that Debian has installed."""
+    """Runs the driver with Debian's clients and codecs, which need no download."""
     return ["/usr/bin/python3", "-B", str(HERE / "python" / driver)]
 
 

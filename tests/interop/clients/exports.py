@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """pandas, DuckDB, curl and `leat query` get one whole snapshot over TLS, or an error.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Manages users, ACLs and quotas with Apache Kafka's kafka-configs and kafka-acls, over TLS and
 SCRAM. It needs Java 17 and Maven; without them the exit code is 77."""

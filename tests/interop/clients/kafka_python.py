@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """kafka-python. Debian's 2.0.2 asks in the oldest versions (Fetch 4, Metadata 1, JoinGroup 2)."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests librdkafka with group.protocol=consumer (KIP-848); Debian's version is too old."""
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests KIP-848 consumer groups and their offsets with raw requests, across broker kills.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Bytes that no client library sends: pipelining, hostile frames, hand-made batches."""
 import random

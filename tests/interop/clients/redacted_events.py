@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Consumers that check CRCs read rewritten segments, with each codec and with transactions."""
 import json

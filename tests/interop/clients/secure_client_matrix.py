@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs real Kafka clients against a server with TLS, logins and ACLs, and prints a matrix.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Datasette, SQLAlchemy and DuckDB list and read all tables of a running job, through current.db.
 

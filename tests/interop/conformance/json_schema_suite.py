@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the JSON-Schema-Test-Suite against leat's validator, for all five drafts.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A property test of laws 3 and 5: work that a parked record postpones shares rows with other keys.
 

@@ -4,6 +4,7 @@
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 from itertools import product
@@ -76,7 +77,7 @@ class Coverage(unittest.TestCase):
             self.assertTrue(LANGUAGE.matching(pattern), pattern)
 
     def test_a_seed_repeats_its_job(self):
-        command = ["/usr/bin/python3", Path(__file__).with_name("main.py"), "--leat", LEAT]
+        command = [sys.executable, Path(__file__).with_name("main.py"), "--leat", LEAT]
         texts = {
             subprocess.check_output(
                 [*command, "--print", "--jobs", "60"], env=os.environ | {"PYTHONHASHSEED": seed}

@@ -26,11 +26,11 @@ class Event:
     versions = ""
 
     @classmethod
-    def draw_for(cls, rng: random.Random, service, hosting) -> "Event | None":
+    def draw_for(cls, rng: random.Random, service, hosting) -> Event | None:
         return cls.draw(rng, hosting)
 
     @classmethod
-    def draw(cls, rng: random.Random, hosting) -> "Event | None":
+    def draw(cls, rng: random.Random, hosting) -> Event | None:
         """Returns None if the event cannot happen to this kind of hosting."""
         return cls()
 

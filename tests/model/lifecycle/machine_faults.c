@@ -29,7 +29,7 @@ static const volatile struct faults *faults = &none;
 
 // Declares `next`, the function of that name which this library hides.
 #define DECLARE_NEXT(name)                                                                         \
-    static __typeof__(name) *next;                                                                 \
+    static typeof(name) *next;                                                                     \
     if (!next)                                                                                     \
     *(void **)&next = dlsym(RTLD_NEXT, #name)
 

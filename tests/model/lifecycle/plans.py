@@ -89,11 +89,11 @@ class Plan:
     def contains(self, names: list[str]) -> bool:
         return any(type(e).__name__ in names for ep in self.episodes for e in ep.values())
 
-    def only(self, numbers) -> "Plan":
+    def only(self, numbers) -> Plan:
         kept = [{n: e for n, e in episode.items() if n in numbers} for episode in self.episodes]
         return replace(self, episodes=[episode for episode in kept if episode])
 
-    def runnable_with(self, has: set[str]) -> "Plan":
+    def runnable_with(self, has: set[str]) -> Plan:
         """Leaves out the events that need an interface which the binary lacks."""
         lacking = set(CAPABILITIES) - has
         numbered = (pair for episode in self.episodes for pair in episode.items())

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Takes each service, with correct input, through a check, a start, a reload, a restart and a
 backup. It must print no warning and no note, and log only changes of state. After a restore it may

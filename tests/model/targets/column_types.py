@@ -17,7 +17,7 @@ class ColumnType(NamedTuple):
     values: list[Value]
     may_refuse: bool = False  # PostgreSQL would change some values silently
 
-    def with_guesses(self) -> "ColumnType":
+    def with_guesses(self) -> ColumnType:
         """Returns the type without the rule plain-spellings."""
         values = [
             v._replace(stored=v.guess, may_park=v.sent in NEW_INTEGERS) if v.guess else v

@@ -60,7 +60,7 @@ class Row(NamedTuple):
         cells = {k: v.sent if isinstance(v, Value) else v for k, v in self._asdict().items()}
         return {k: v for k, v in cells.items() if v is not None}
 
-    def stored(self) -> "Row":
+    def stored(self) -> Row:
         cells = (v.stored if isinstance(v, Value) else v for v in self)
         return Row(*(None if v is None else str(v) for v in cells))
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Negative controls: the differential test must fail with each fault that LEAT_FAIL switches on.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A view whose key is unique only when its inputs are up to date, refreshed in small chunks."""
 

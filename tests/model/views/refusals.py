@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A table-driven test of the SQL that a materialized view refuses at load, and of the messages."""
 

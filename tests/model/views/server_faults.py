@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Fault injection for materialized views on real servers: kills, rebuilds and failovers.
 

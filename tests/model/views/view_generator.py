@@ -22,7 +22,7 @@ class Relation(NamedTuple):
     key: list[str]
     parts: tuple[tuple[str, list[str], str], ...] = ()  # of a select: its verb, items and the rest
 
-    def under(self, alias: str) -> "Relation":
+    def under(self, alias: str) -> Relation:
         numbers, texts, key = ([f"{alias}.{c}" for c in names] for names in self[1:4])
         return Relation(f"{self.sql} {alias}", numbers, texts, key)
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Views without `key` keep duplicates and never show hidden columns. Wide sums are exact."""
 

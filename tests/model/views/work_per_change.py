@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A view's work per change does not grow with its groups, or else `leat check` warns of it."""
 

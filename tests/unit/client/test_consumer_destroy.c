@@ -3,7 +3,6 @@
 // A consumer whose destruction hangs blocks no caller, and its log callback loses the opaque.
 // Its threads can still use TLS while the process exits.
 #include <semaphore.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -144,7 +144,7 @@ static void lowered_journal_is_refused(void **state)
     fx->db = NULL;
     char command[256];
     snprintf(command, sizeof command,
-             "/usr/bin/python3 -c \"import sqlite3; sqlite3.connect('%s').execute('PRAGMA "
+             "python3 -c \"import sqlite3; sqlite3.connect('%s').execute('PRAGMA "
              "journal_mode=DELETE')\"",
              fx->path);
     assert_int_equal(system(command), 0);

@@ -37,7 +37,7 @@ static int tear_down(void **state)
 // A macro, because the fields are of several types and a failure should name the caller's line.
 #define EXPECT_DETECTED(p, field, wrong)                                                           \
     do {                                                                                           \
-        __typeof__(field) right = (field);                                                         \
+        typeof(field) right = (field);                                                             \
         (field) = (wrong);                                                                         \
         bool sound = partition_is_sound(p);                                                        \
         (field) = right;                                                                           \

@@ -19,8 +19,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_SINK_PLAIN_SPELLING_H
 #define LEAT_CONNECT_POSTGRES_SINK_PLAIN_SPELLING_H
 
-#include <stdbool.h>
-
 struct plain_spelling;
 
 // Returns the spellings of a type by its name in pg_type, or NULL if its input never guesses.

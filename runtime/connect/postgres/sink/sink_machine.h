@@ -29,7 +29,6 @@
 #ifndef LEAT_CONNECT_POSTGRES_SINK_SINK_MACHINE_H
 #define LEAT_CONNECT_POSTGRES_SINK_SINK_MACHINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

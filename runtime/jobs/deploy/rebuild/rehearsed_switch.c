@@ -24,7 +24,7 @@
 
 enum { TURNS_MAX = 1000000, IDLE_TURNS_MAX = 100 };
 
-_Static_assert(DRIVER_PENDING_KINDS == PENDING_KINDS, "a test sees every kind of pending item");
+static_assert(DRIVER_PENDING_KINDS == PENDING_KINDS, "a test sees every kind of pending item");
 
 void rehearsed_switch_ask_to_rest(struct job *j, const struct plan *p)
 {

@@ -18,7 +18,6 @@
 #ifndef LEAT_JOBS_DEPLOY_REBUILD_SWITCHOVER_H
 #define LEAT_JOBS_DEPLOY_REBUILD_SWITCHOVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -2,7 +2,6 @@
 //
 // The driver of librdkafka's C API. It has only the steps that secure_client_matrix.py uses;
 // ../client_driver_control.py describes them.
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

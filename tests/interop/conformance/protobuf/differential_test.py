@@ -1,10 +1,10 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Compares leat's Protobuf codec with Google's library on generated schemas and messages.
 
     differential_test.py PROTOBUF_COMPARE [--messages N] [--seed N]
 
-Needs protoc and Debian's python3-protobuf. For each message that the library has serialized:
+Needs protoc and Google's Python library. For each message that the library has serialized:
 
   read    leat shows the values that the library parses. So it does for the message joined to the
           previous one, which merges them

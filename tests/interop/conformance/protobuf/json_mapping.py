@@ -1,8 +1,8 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Google's parser reads the bodies of `:http` in Protobuf's JSON mapping as the messages sent.
 
-Needs protoc and Debian's python3-protobuf.
+Needs protoc and Google's Python library.
 """
 import random
 import sys
