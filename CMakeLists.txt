@@ -2,8 +2,8 @@
 cmake_minimum_required(VERSION 4.4)
 project(leat VERSION 0.4.0 LANGUAGES C)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
-    message(FATAL_ERROR "leat needs GCC 16, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_VERSION}. "
-                        "See docs/start/platforms.md, and delete build/ before you try again.")
+    message(FATAL_ERROR "leat needs GCC 16, but this build directory uses ${CMAKE_C_COMPILER}, which "
+                        "is ${CMAKE_C_COMPILER_VERSION}. Run `make clean` to choose the compiler again.")
 endif()
 
 option(LEAT_TESTING "Failpoints, fault injection and negative controls (never in a release)" OFF)

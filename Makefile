@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Shortcuts for the CMake build. On Debian, missing packages are installed (as root) or listed.
+# Shortcuts for the CMake build, which needs GCC 16, CMake 4.4 and Python 3.15. On Debian, missing
+# libraries are installed (as root) or listed.
 #
 #   make             build/leat, optimised
 #   make install     the binary, its manual and its unit, below PREFIX (/usr/local); also uninstall
@@ -22,7 +23,7 @@
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
 .PHONY: t campaigns site demo-cluster check-long soak clean
-.PHONY: packages-build packages-test packages-test-all packages-fresh
+.PHONY: tools packages-build packages-test packages-test-all packages-fresh
 
 PRESET ?= dev
 PREFIX ?= /usr/local
@@ -53,13 +54,16 @@ package: release
 	@SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct 2>/dev/null || date +%s)} \
 	    cpack --config build/release/CPackConfig.cmake -B "$$PWD/build"
 
-packages-build:
+tools:
+	@cmake/check-tools
+
+packages-build: tools
 	@cmake/install-packages build
 
-packages-test:
+packages-test: tools
 	@cmake/install-packages build test
 
-packages-test-all:
+packages-test-all: tools
 	@cmake/install-packages build test test-all
 
 packages-fresh:

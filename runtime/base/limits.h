@@ -86,8 +86,9 @@
 #define RECORD_HEADERS_MAX 1000
 
 // --- partitions on disk ---
+#define SEGMENT_BYTES_RELEASE (1024 * 1024 * 1024) // as Kafka
 #if !LEAT_TESTING
-#define SEGMENT_BYTES_DEFAULT (1024 * 1024 * 1024) // as Kafka
+#define SEGMENT_BYTES_DEFAULT SEGMENT_BYTES_RELEASE
 // This bounds a torn tail.
 // Limit UNSYNCED_BYTES_MAX (Broker, bytes): Bytes of one partition that are not yet synced to disk.
 // At the limit, the connections of its producers wait.

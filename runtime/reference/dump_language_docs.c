@@ -330,6 +330,7 @@ static void put_broker_settings(struct buf *out)
     struct config_entry entry;
 
     broker_config_default(&defaults);
+    defaults.topic.segment_bytes = SEGMENT_BYTES_RELEASE; // a test build has smaller segments
     json_put_open(out, "topic_settings", '[');
     for (size_t i = 0; i < topic_config_n_entries; i++)
         put_config_entry(out, &topic_config_entries[i], &defaults.topic);

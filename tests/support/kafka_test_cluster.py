@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a test cluster on loopback: Apache Kafka from Maven's jars, or leat as a plain broker.
 
-As a program it runs Apache Kafka until Ctrl-C and then deletes its data. It needs Java 17 and
+As a program it runs Apache Kafka until Ctrl-C and then deletes its data. It needs Java 25 and
 Maven; without them the exit code is 77.
 
     tests/support/kafka_test_cluster.py [--port 9092] [--nodes 3] [--set NAME=VALUE]

@@ -11,7 +11,7 @@
   <properties>
     <kafka.version>4.1.0</kafka.version>
     <log4j2.version>2.24.3</log4j2.version>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Manages users, ACLs and quotas with Apache Kafka's kafka-configs and kafka-acls, over TLS and
-SCRAM. It needs Java 17 and Maven; without them the exit code is 77."""
+SCRAM. It needs Java 25 and Maven; without them the exit code is 77."""
 
 import json
 import subprocess

@@ -1,6 +1,6 @@
 module confluent
 
-go 1.26.0
+go 1.27.0
 
 require (
 	clients v0.0.0
