@@ -39,7 +39,9 @@ static struct address address_of(struct server *s, enum protocol p, size_t i)
 
 static bool has_token_listener(struct server *s, enum protocol p)
 {
-    return count(s, p) > 0 && configured(s, p)->at[count(s, p) - 1].token_only;
+    size_t n = count(s, p);
+
+    return n > 0 && configured(s, p)->at[n - 1].token_only;
 }
 
 // Returns the address that local commands connect to. It is empty if the protocol has no listener.
