@@ -70,7 +70,7 @@ class Fanout(Table):
         """Waits until the job has published `records` records, and returns the server's CPU
         seconds."""
         limit = time.monotonic() + 600
-        with closing(sqlite3.connect(self.job_file, 60)) as db:
+        with closing(sqlite3.connect(self.job_file, timeout=60)) as db:
             while db.execute("select total(published_seq + 1) from _leat_relay").fetchone()[0] \
                     < records:
                 if time.monotonic() > limit:

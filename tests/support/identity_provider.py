@@ -37,7 +37,8 @@ class Key:
 
     def token(self, algorithm=None, header=None, **changes):
         headers = ({"kid": self.kid} if self.kid else {}) | (header or {})
-        return jwt.encode(claims(**changes), self.private, algorithm or self.algorithm, headers)
+        payload = json.dumps(claims(**changes)).encode()  # jwt.encode refuses wrong claims
+        return jwt.PyJWS().encode(payload, self.private, algorithm or self.algorithm, headers)
 
 
 def key_set(*keys):

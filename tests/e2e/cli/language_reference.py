@@ -116,7 +116,9 @@ class Editors(InDirectory):
 
     def test_it_has_every_description(self) -> None:
         text = self.words.replace("\n---", " ")
-        for kind in TABLES.keys() - {"names", "server", "classes", "metrics", "own_tables"}:
+        not_lua = {"names", "server", "classes", "metrics", "own_tables", "edition_rules",
+                   "topic_settings", "broker_settings", "apis"}
+        for kind in TABLES.keys() - not_lua:
             for entry in TABLES[kind]:
                 self.assertTrue(entry["about"] in text, entry["name"])
                 for name, setting in generate_doc_pages.all_settings(entry):

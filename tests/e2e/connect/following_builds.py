@@ -209,7 +209,7 @@ class SqliteCase(Case):
     def environment(self):
         path = Path(self.server.folder, "app.db")
         self.app = self.enterContext(
-            contextlib.closing(sqlite3.connect(path, 60, isolation_level=None)))
+            contextlib.closing(sqlite3.connect(path, timeout=60, isolation_level=None)))
         self.app.executescript("""pragma journal_mode = wal; create table outbox (seq integer
             primary key autoincrement, id text, aggregatetype text, aggregateid text, type text,
             payload text, published_at integer, done integer)""")
@@ -298,7 +298,8 @@ class PostgresCase(Case):
 
     def spooled(self, sql):
         path = Path(self.server.data, "jobs/j/postgres.db")
-        with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", 60, uri=True)) as db:
+        db = sqlite3.connect(f"file:{path}?mode=ro", timeout=60, uri=True)
+        with contextlib.closing(db):
             return db.execute(sql).fetchone()[0]
 
 

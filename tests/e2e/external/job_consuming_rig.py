@@ -105,7 +105,7 @@ class Rig:
 
     def sql(self, statement: str) -> list[Any]:
         """Returns the first column of the result."""
-        with contextlib.closing(sqlite3.connect(f"{self.server.data}/jobs/j/1.db", WAIT_S,
+        with contextlib.closing(sqlite3.connect(f"{self.server.data}/jobs/j/1.db", timeout=WAIT_S,
                                                 isolation_level=None)) as db:
             return [row[0] for row in db.execute(statement)]
 

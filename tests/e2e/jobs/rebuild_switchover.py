@@ -206,7 +206,8 @@ s:by("k", "i"):process { on = function(_, ctx) if %s then ctx:timer("due", ctx.t
 
     def outbox(self) -> tuple[sqlite3.Connection, str]:
         path = Path(self.enterContext(tempfile.TemporaryDirectory()), "app.db")
-        db = self.enterContext(contextlib.closing(sqlite3.connect(path, 60, isolation_level=None)))
+        db = sqlite3.connect(path, timeout=60, isolation_level=None)
+        self.enterContext(contextlib.closing(db))
         db.execute("create table outbox (seq integer primary key autoincrement, id text,"
                    " aggregatetype text, aggregateid text, type text, payload text)")
         body = (f'from.outbox {{ name = "app", sqlite = "{path}", table = "outbox" }}'

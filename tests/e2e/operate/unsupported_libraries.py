@@ -21,7 +21,7 @@ WRAPPER = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <string.h>
-#define REAL ((int (*)())dlsym(RTLD_NEXT, __func__))
+#define REAL ((int (*)(...))dlsym(RTLD_NEXT, __func__))
 """
 
 
@@ -63,7 +63,7 @@ class AtFirstUse(LibraryTest):
             """static unsigned char dump[9999]; static size_t n;
             static int keep(void *L, void *p, size_t k, void *arg) {
                 memcpy(dump + n, p, k); n += k; return 0; }
-            int lua_dump(void *L, int (*write)(), void *arg, int strip) {
+            int lua_dump(void *L, int (*write)(...), void *arg, int strip) {
                 n = 0; REAL(L, keep, arg, strip); EDIT; return write(L, dump, n, arg); }
             """.replace("EDIT", edit),
         )
@@ -137,7 +137,7 @@ class WhenConfigured(LibraryTest):
         self.call("objcopy", "--redefine-sym", "raft_step=real_step", archive, "lib/libraft.a")
         self.compile(
             f"""#include "include/raft.h"
-            int real_step();
+            int real_step(...);
             static struct raft_entry copy;
             int raft_step(struct raft *r, struct raft_event *e, struct raft_update *u) {{
                 int rc = real_step(r, e, u); {after_step}; return rc; }}""",

@@ -135,7 +135,9 @@ class Tokens(Case):
             self.refuses(zeros, "signature")
         self.refuses(rsa.token("PS256"), "signature")
         self.refuses(curve.token(header={"kid": "rsa"}), "signature")
-        self.refuses(curve.token("ES384"), "signature")
+        any_curve = jwt.algorithms.ECAlgorithm(jwt.algorithms.ECAlgorithm.SHA384)
+        self.refuses(assembled({"alg": "ES384", "kid": "ec"},
+                               lambda signed: any_curve.sign(signed, curve.private)), "signature")
         self.refuses(curve.token(header={"crit": ["x"], "x": 1}), "`crit`")
         self.refuses(stranger.token(header={"jwk": stranger.jwk()}), "signature")
         with Provider(stranger) as other:

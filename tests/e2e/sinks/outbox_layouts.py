@@ -135,7 +135,8 @@ class Sqlite(unittest.TestCase):
         server.start()
         schema = avro_records.record(n="long")
         schema_id = avro_records.Registry(server.registry).register("crates-value", schema)
-        db = self.enterContext(contextlib.closing(sqlite3.connect(f"{server.folder}/app.db", 60)))
+        db = sqlite3.connect(f"{server.folder}/app.db", timeout=60)
+        self.enterContext(contextlib.closing(db))
         db.executescript("""pragma journal_mode=wal; create table outbox (seq integer primary key
             autoincrement, id, aggregatetype, aggregateid, type, payload, sent default 0)""")
         unmarked = [0, None, 0.0, "0", "0.0", "", "f", "False", "N ", "no", "OFF"]

@@ -179,8 +179,8 @@ class Tools(unittest.TestCase):
             shown = db.sql("""select (price * 0.01)::text,
                 split_part(cost, ':', 2)::decimal(38,2)::text, epoch_ms("at")::text,
                 make_timestamp(exact)::text, paid::boolean from sales""")
-            self.assertEqual(shown.fetchone(), ("12.50", "-1.25", "2026-03-05 10:00:00",
-                                                "2026-03-05 10:00:00.000001", True))
+            self.assertEqual(shown.fetchall()[0], ("12.50", "-1.25", "2026-03-05 10:00:00",
+                                                   "2026-03-05 10:00:00.000001", True))
 
     def test_duckdb_lists_the_tables_of_an_earlier_edition(self) -> None:
         code = SHOP.replace("edition = 5", "edition = 4")

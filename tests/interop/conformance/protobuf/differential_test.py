@@ -93,7 +93,7 @@ def shown_field(m: Any, f: Any) -> Any:
     if generator.is_map(f):
         value = f.message_type.fields[1]
         return {k if isinstance(k, str) else json.dumps(k): shown_value(value, x[k]) for k in x}
-    return [shown_value(f, y) for y in x] if f.label == F.LABEL_REPEATED else shown_value(f, x)
+    return [shown_value(f, y) for y in x] if f.is_repeated else shown_value(f, x)
 
 
 def shown_message(m: Any) -> Any:
@@ -183,11 +183,11 @@ def main() -> int:
     schemas = [generator.schema(random.Random(args.seed * 10**6 + i), f"generated{i}")
                for i in range(-(-args.messages // each))]
     pool = compile_all(schemas)
-    factory = message_factory.MessageFactory(pool)
     noticed = size = 0
     for s in schemas:
         name = f"{s.package}.{s.rng.choice(['M0', 'M0', 'M1', 'M0.M2'])}"
-        checks = checks_for(s, factory.GetPrototype(pool.FindMessageTypeByName(name)), pool, each)
+        kind = message_factory.GetMessageClass(pool.FindMessageTypeByName(name))
+        checks = checks_for(s, kind, pool, each)
         for (verb, given, test), line in zip(checks, run(args.program, s, name, checks),
                                              strict=True):
             output = line.encode() if line.startswith("error") else bytes.fromhex(line)

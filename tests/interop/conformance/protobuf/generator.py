@@ -126,7 +126,7 @@ def scalar(rng: random.Random, f: Any) -> Any:
         (x,) = struct.unpack(code, rng.randbytes(struct.calcsize(code)))
         return rng.choice(REALS) if math.isnan(x) or rng.random() < 0.5 else x
     if f.type == F.TYPE_ENUM:
-        is_open = f.enum_type.file.syntax == "proto3"
+        is_open = not f.enum_type.is_closed
         return rng.choice([*f.enum_type.values_by_number, *([7, -9] if is_open else [])])
     if f.type == F.TYPE_STRING:
         return rng.choice(TEXTS)
@@ -189,9 +189,9 @@ def fill(rng: random.Random, m: Any, depth: int = 0) -> None:
         return
     for f in m.DESCRIPTOR.fields:
         recursive = f.message_type is not None and f.file.package.startswith("generated")
-        if f.label != F.LABEL_REQUIRED and rng.random() < (0.25 + depth * 0.25 * recursive):
+        if not f.is_required and rng.random() < (0.25 + depth * 0.25 * recursive):
             continue
-        for _ in range(rng.randint(1, 3) if f.label == F.LABEL_REPEATED else 1):
+        for _ in range(rng.randint(1, 3) if f.is_repeated else 1):
             target = getattr(m, f.name)
             if is_map(f):
                 key, value = scalar(rng, f.message_type.fields[0]), f.message_type.fields[1]
@@ -201,8 +201,8 @@ def fill(rng: random.Random, m: Any, depth: int = 0) -> None:
                     target[key].Clear()
                     fill(rng, target[key], depth + 1)
             elif f.message_type is not None:
-                fill(rng, target.add() if f.label == F.LABEL_REPEATED else target, depth + 1)
-            elif f.label == F.LABEL_REPEATED:
+                fill(rng, target.add() if f.is_repeated else target, depth + 1)
+            elif f.is_repeated:
                 target.append(scalar(rng, f))
             else:
                 setattr(m, f.name, scalar(rng, f))

@@ -30,7 +30,6 @@ class JsonMapping(unittest.TestCase):
     def test_generated_messages(self):
         schemas = [generator.schema(random.Random(i), f"generated{i}") for i in range(SCHEMAS)]
         pool = compile_all(schemas)
-        factory = message_factory.MessageFactory(pool)
         web = self.enterContext(Receiver())
         server = Server(settings="return { sinks = { web = { http = '%s' } } }" % web.url)
         server.file("shared.proto", generator.FILES["shared.proto"])
@@ -41,7 +40,7 @@ class JsonMapping(unittest.TestCase):
             server.args += ["--topic", f"{s.package}=1"]
         connection = self.enterContext(self.enterContext(server).connect())
         for s in schemas:
-            kind = factory.GetPrototype(pool.FindMessageTypeByName(f"{s.package}.M0"))
+            kind = message_factory.GetMessageClass(pool.FindMessageTypeByName(f"{s.package}.M0"))
             payloads = []
             for _ in range(MESSAGES):
                 generator.fill(s.rng, message := kind())
