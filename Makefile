@@ -94,7 +94,7 @@ docs: packages-test
 	@cmake/configure dev
 	@cmake --build --preset dev --target docs
 
-site:
+site: packages-build
 	@tests/install/fetch libraries
 	@tests/install/use python python3 cmake/site/build.py build/site
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"

@@ -5,7 +5,7 @@
     GET /?state=…         a form, which returns to the site with a token in the URL's fragment
     GET /token?user=ann   a token, for curl
 
-It needs PyJWT: pip install "pyjwt[crypto]".
+It needs PyJWT: python3 -m pip install "pyjwt[crypto]".
 """
 
 import html

@@ -4,10 +4,10 @@ leat_add_test(install_debian_12 COMMAND tests/install/fresh 12 TIER install)
 leat_add_test(install_debian_13 COMMAND tests/install/fresh 13 TIER install)
 leat_add_test(install_newest_libraries COMMAND nice tests/install/newest-libraries TIER platforms)
 set_tests_properties(install_debian_12 install_debian_13 PROPERTIES RESOURCE_LOCK nspawn)
-# The package must not need the runtime libraries of a compiler that is newer than the system.
+# The package must run with Debian 12's libstdc++, which ends at GLIBCXX_3.4.30 and CXXABI_1.3.13.
 if(LEAT_PROTOBUF_PACKAGE)
-    leat_add_test(install_system_libstdcxx COMMAND env LD_LIBRARY_PATH=${PROTOBUF_LIBDIR}
-                  ldd -r $<TARGET_FILE:leat> ${CMAKE_BINARY_DIR}/runtime/schema/pb_parser_module.so)
-    set_tests_properties(install_system_libstdcxx PROPERTIES
-                         FAIL_REGULAR_EXPRESSION "GLIBCXX_[0-9.]+' not found;CXXABI_[0-9.]+' not found")
+    leat_add_test(install_system_libstdcxx COMMAND objdump --private-headers $<TARGET_FILE:leat>
+                  ${CMAKE_BINARY_DIR}/runtime/schema/pb_parser_module.so)
+    set_tests_properties(install_system_libstdcxx PROPERTIES FAIL_REGULAR_EXPRESSION
+                         "GLIBCXX_3\\.4\\.(3[1-9]|[4-9][0-9]);CXXABI_1\\.3\\.(1[4-9]|[2-9][0-9])")
 endif()

@@ -81,7 +81,7 @@ DOWNLOADS = {
     # The environment of all tests. It needs no network, and finds the libraries if they exist.
     "python": Download(
         f'{VENV}; cp "$1" lib/python*/site-packages; '
-        'ln -s "$(pkg-config --variable=libdir sqlite3)/libsqlite3.so" lib',
+        'libraries=$(pkg-config --variable=libdir sqlite3); ln -s "$libraries/libsqlite3.so" lib',
         ("install/sitecustomize.py",)),
     "libraries": Download(
         '../pip/bin/pip --disable-pip-version-check install --only-binary :all: --target . '
@@ -158,6 +158,8 @@ def fetch(name: str) -> None:
     """Creates the download unless it is current. Concurrent callers wait for the first."""
     if is_current(name):
         return
+    if sys.version_info < tuple(map(int, PYTHON_VERSION.split("."))):
+        raise DownloadError(f"cannot fetch {name}: {sys.executable} is older than {PYTHON_VERSION}")
     download, directory = DOWNLOADS[name], CACHE / name
     for other in download.after:
         fetch(other)
