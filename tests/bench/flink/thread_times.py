@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Samples the CPU time of a process's threads, and calculates from it the rate on more cores."""
 
+import ctypes
 import os
 import re
 import select
@@ -43,7 +44,8 @@ def sample_until_exit(pid: int) -> Samples:
     timeline = []
     threads: dict[str, Thread] = {}
     files: dict[str, list[int]] = {}
-    exited = os.pidfd_open(pid)
+    exited = ctypes.CDLL(None).pidfd_open(pid, 0)  # not every build of Python has os.pidfd_open
+    assert exited >= 0
     while not select.select([exited], [], [], SAMPLE_S)[0]:
         for tid in os.listdir(f"/proc/{pid}/task"):
             with suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
