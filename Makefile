@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Shortcuts for the CMake build. On Debian, missing packages are installed (as root) or listed.
+# Shortcuts for the CMake build, which needs GCC 16, CMake 4.4 and Python 3.15. On Debian, missing
+# libraries are installed (as root) or listed.
 #
 #   make             build/leat, optimised
 #   make install     the binary, its manual and its unit, below PREFIX (/usr/local); also uninstall
@@ -22,7 +23,7 @@
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
 .PHONY: t campaigns site demo-cluster check-long soak clean
-.PHONY: packages-build packages-test packages-test-all packages-fresh
+.PHONY: tools packages-build packages-test packages-test-all packages-fresh
 
 PRESET ?= dev
 PREFIX ?= /usr/local
@@ -53,14 +54,17 @@ package: release
 	@SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct 2>/dev/null || date +%s)} \
 	    cpack --config build/release/CPackConfig.cmake -B "$$PWD/build"
 
-packages-build:
+tools:
+	@cmake/check-tools
+
+packages-build: tools
 	@cmake/install-packages build
 
-packages-test:
+packages-test: tools
 	@cmake/install-packages build test
 
-packages-test-all:
-	@cmake/install-packages build test test-all site
+packages-test-all: tools
+	@cmake/install-packages build test test-all
 
 packages-fresh:
 	@cmake/install-packages fresh
@@ -90,9 +94,9 @@ docs: packages-test
 	@cmake/configure dev
 	@cmake --build --preset dev --target docs
 
-site:
-	@cmake/install-packages site
-	@cmake/site/build.py build/site
+site: packages-build
+	@tests/install/fetch libraries
+	@tests/install/use python python3 cmake/site/build.py build/site
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
 demo: release
@@ -130,7 +134,8 @@ tier-release: release
 tier-install: packages-fresh
 
 bench: release
-	@tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
+	@tests/install/fetch libraries
+	@tests/install/use python python3 tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
 
 # A skipped test fails.
 check-long:

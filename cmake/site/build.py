@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Builds the manual as a static site with search, by MkDocs.
 
@@ -6,7 +6,7 @@
 
 The manual links to files outside docs/, such as the examples. So this script gives MkDocs a copy of
 all that can be reached from README.md, in which each source file has become a page. The navigation
-is that of docs/README.md.
+is that of docs/README.md. The address of a removed page redirects to its alias.
 """
 
 import json
@@ -73,23 +73,38 @@ def copy(file: Path, sources: Path) -> list[Path]:
     return targets
 
 
-def pages_in(pattern: str) -> Navigation:
-    names = (str(page.relative_to(ROOT)) for page in ROOT.glob(pattern))
-    return [*sorted(names, key=lambda name: (not name.endswith("README.md"), name))]
+def pages_in(pattern: str, without: str = "-") -> Navigation:
+    """Lists pages under their titles, which MkDocs would miss after a generated page's notice."""
+    pages = sorted((page for page in ROOT.glob(pattern) if not page.match(without)),
+                   key=lambda page: (page.name != "README.md", page))
+    return [{re.findall(r"(?m)^# (.*)", page.read_text(encoding="utf-8"))[0].replace("`", ""):
+             str(page.relative_to(ROOT))} for page in pages]
 
 
 def sections() -> Iterator[dict[str, str | Navigation]]:
     for section in (ROOT / "docs/README.md").read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, rows = section.partition("\n")
-        yield {title: [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", rows)]}
+        yield {title: [f"docs/{page}" for page in re.findall(r"\]\(([^)#]+\.md)\)", rows)
+                       if not page.endswith("README.md")]}
+
+
+def write_redirects(site: Path) -> None:
+    aliases = (ROOT / "runtime/cli/manual/aliases.txt").read_text(encoding="utf-8")
+    for removed, page, anchor in re.findall(r"(?m)^(\w+/\S+) +([^#\s]+)(\S*)", aliases):
+        url = f"../{page}.html{anchor}"
+        (site / f"docs/{removed}.html").write_text(
+            f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">'
+            f'<title>Moved</title><article>This page has <a href="{url}">moved</a>.</article>\n')
 
 
 def navigation() -> Navigation:
-    return [{"Overview": "README.md"}, {"All pages": "docs/README.md"}, *sections(),
-            {"Reference": pages_in("docs/reference/*.md")},
+    return [{"Overview": "README.md"}, {"Contents": "docs/README.md"}, *sections(),
+            {"Reference": pages_in("docs/reference/*.md", without="leat-*")},
+            {"Commands": pages_in("docs/reference/leat-*.md")},
+            {"Diagnostics": pages_in("docs/diagnostics/*.md")},
             {"Problems": pages_in("docs/problems/*.md")},
             {"Examples": pages_in("examples/README.md") + pages_in("examples/*/README.md")},
-            "docs/glossary.md", "CHANGELOG.md", "ARCHITECTURE.md"]
+            "CHANGELOG.md", "ARCHITECTURE.md"]
 
 
 def main(site: Path) -> int:
@@ -103,7 +118,11 @@ def main(site: Path) -> int:
         added = {"docs_dir": str(sources), "site_dir": str(site), "nav": navigation()}
         lines = "".join(f"{key}: {json.dumps(value)}\n" for key, value in added.items())
         config.write_text(Path(__file__).with_name("mkdocs.yml").read_text() + lines)
-        return subprocess.call([sys.executable, "-m", "mkdocs", "build", "--strict", "-f", config])
+        mkdocs = [sys.executable, "-m", "mkdocs", "build", "--strict", "-f", str(config)]
+        status = subprocess.call(mkdocs)
+    if status == 0:
+        write_redirects(site)
+    return status
 
 
 if __name__ == "__main__":

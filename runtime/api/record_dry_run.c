@@ -2,6 +2,9 @@
 //
 // POST /v1/jobs/J/try explains what a job did, or would do, with one record. This file collects the
 // facts, and jobs/diagnose_record_effect.c turns them into an explanation.
+//
+// If a processed record fails, is a duplicate or is late only in its dry run, the verdict is
+// `read`.
 #include "runtime/api/shard_fanout.h"
 #include "runtime/jobs/actions/bulk_job_submit.h"
 #include "runtime/plan/plan_shard.h"
@@ -14,6 +17,9 @@
 #include "runtime/record/json_put.h"
 #include "runtime/record/json_get.h"
 
+// Limit FAR_BEHIND_RECORDS (Jobs, count): The lag, in records, above which a job limits how often
+// it accepts `leat try`. After each dry run it reloads its state, which briefly slows it down.
+// Limit TRIES_APART_S (Jobs, s): The time between two dry runs of `leat try` in such a lagging job.
 enum { FAR_BEHIND_RECORDS = 10000, TRIES_APART_S = 5 };
 
 // --- the record ---

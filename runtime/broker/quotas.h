@@ -13,13 +13,19 @@
 //
 // As in KIP-219, a request over the quota is served immediately. The response carries the throttle
 // time, and the connection is muted for that long in case the client ignores it.
+//
+// Kafka returns an empty response to a fetch that exceeds the rate. leat returns up to 1 second's
+// quota, and no records if the client is over its quota already and this connection is not yet
+// muted. Quotas by ip, request_percentage, controller_mutation_rate and connection_creation_rate
+// get INVALID_REQUEST.
 #ifndef LEAT_BROKER_QUOTAS_H
 #define LEAT_BROKER_QUOTAS_H
 
 #include "runtime/base/list.h"
 #include "runtime/broker/metadata/config_resources.h"
 
-// Limit on the clients whose usage is remembered. The least recently seen one is forgotten.
+// Limit QUOTA_CLIENTS_MAX (Broker, count): Users and client ids whose use of their quota is
+// tracked. Beyond this, the usage of the longest idle one is reset.
 #define QUOTA_CLIENTS_MAX 10000
 // Cap on one throttle time, because a client's disconnect goes unnoticed while it is throttled. Any
 // remaining excess throttles its next request.

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A parser of the Authorization header, for the schemes Bearer (RFC 6750) and Basic (RFC 7617).
+//
+// A 401 never asks for Basic, since a browser would then send the password with every request.
 #ifndef LEAT_HTTP_CREDENTIAL_HEADER_H
 #define LEAT_HTTP_CREDENTIAL_HEADER_H
 
 #include "runtime/base/bytes.h"
 
+// Limit CREDENTIAL_HEADER_BYTES_MAX (Security, bytes): Length from which the HTTP header
+// `Authorization` is refused with status 401.
 enum { CREDENTIAL_HEADER_BYTES_MAX = 8192 }; // a JWT with many claims takes several KiB
 
 enum credential_scheme {

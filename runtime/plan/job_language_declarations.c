@@ -58,14 +58,17 @@ static const struct setting commit_settings[] = {
      .example = "job \"shop\" { commit = { records = 1000 } }"},
     {SETTING("bytes", INTEGER, struct plan_commit, bytes), .flags = SETTING_POSITIVE,
      .fallback = STEP_OUTPUT_BYTES_MAX,
-     .about = "The number of output bytes after which the job commits.",
+     .about = "The number of output bytes after which the job commits. Rows of tables do not "
+              "count, and a small share of the memory budget lowers it.",
      .example = "job \"shop\" { commit = { bytes = 65536 } }"},
     {SETTING("every", DURATION, struct plan_commit, every_ms), .fallback = STEP_MS_MAX,
      .about = "How long the job works before it commits; longer while commits are slow.",
      .example = "job \"shop\" { commit = { every = \"20ms\" } }"},
     {SETTING("delay", DURATION, struct plan_commit, delay_ms), .fallback = -1,
      .about = "How long records that arrive steadily may wait, so that they share a commit. The "
-              "default is 100 ms, or 0 for a job with outputs, entities or a shorter `every`.",
+              "default is 100 ms, or 0 for a job with outputs, entities or a shorter `every`. It "
+              "can be a minute at most, and leat shortens it to half of the smallest `idle` of "
+              "the job's sources.",
      .example = "job \"shop\" { commit = { delay = \"1s\" } }"},
     {0},
 };
@@ -124,8 +127,10 @@ static const struct setting job_settings[] = {
      .example = "job \"shop\" { shards = \"by key\" }"},
     {SETTING("page_size", CHOICE, struct plan, page_size), .choices = page_size_names,
      .flags = SETTING_WHEN | SETTING_UNSTORED,
-     .about = "The page size of a new version's database. Small pages halve the writes of steady "
-              "traffic, and large ones suit rows of more than 450 bytes.",
+     .about = "The page size of a new version's database. Small pages halve the writes of "
+              "steady traffic. Large ones suit rows of more than 450 bytes, and disks on which "
+              "a power cut can destroy a whole sector of 4 KiB. `\"auto\"` chooses 2 KiB for a "
+              "job with only narrow tables and no other state.",
      .example = "job \"shop\" { page_size = \"4KiB\" }"},
     {0},
 };
@@ -167,7 +172,9 @@ static const struct setting schema_settings[] = {
 
 static const struct word declaration_schema = {
     DECLARATION("schema", FILE, FILE),
-    .about = "Declares the shape of records, for `from` and `:to`.",
+    .about = "Declares the shape of records, for `from` and `:to`. With the schemas that it "
+             "contains, it may be 100 levels deep. All uses of inline schemas in a job may have "
+             "250,000 fields together.",
     .example = "local priced = schema \"priced\" { id = \"integer\", amount = \"decimal(9,2)\", "
                "note = \"text?\" }\n"
                "from \"orders\" { schema = priced } :select { \"id\", \"amount\" } :to \"out\"",
@@ -344,13 +351,16 @@ static const struct setting query_settings[] = {
      .about = "The HTTP response is one object instead of a list, or 404 if there is no row.",
      .example = "query \"sum\" { one = true, sql = \"select sum(amount) as amount from totals\" }"},
     {SETTING("shard", TEXT, struct plan_query, shard),
-     .about = "The parameter that holds the records' key. In a job with shards, the shard of that "
-              "key answers alone.",
+     .about = "The parameter that holds the records' key. In a job with shards, the shard of "
+              "that key answers alone. The parameter has the type `text` or `integer`, and is "
+              "hashed as the string that a producer would send, so the keys cannot have a "
+              "schema.",
      .example = "query \"of\" { shard = \"who\", params = { who = \"text = ann\" },\n"
                 "  sql = \"select * from totals where customer = :who\" }"},
     {SETTING("merge", TEXT, struct plan_query, merge),
-     .about = "A second `select`, over the table `rows`, which holds the results of `sql` from all "
-              "shards. Without shards it holds the one result.",
+     .about = "A second `select`, over the table `rows`, which holds the results of `sql` from "
+              "all shards. Without shards it holds the one result. The columns of `rows` need "
+              "distinct names, and keep their types and collations.",
      .example = "query \"count\" { sql = \"select count(*) as n from totals\",\n"
                 "  merge = \"select sum(n) as n from rows\" }"},
     {SETTING_ARRAY("json", LIST, struct plan_query, json, n_json), .flags = SETTING_BY_LUA,

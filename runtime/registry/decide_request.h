@@ -7,13 +7,18 @@
 //   `next` is set         check that schema against the subject's jobs, then call again
 //   there are records     write and apply them before sending the reply
 //   neither               send the reply
+//
+// A version cannot be soft-deleted while another references it, or hard-deleted while a
+// soft-deleted one does. Switching to IMPORT needs force=true if there are versions that are not
+// deleted. In that mode a schema is only parsed.
 #ifndef LEAT_REGISTRY_DECIDE_REQUEST_H
 #define LEAT_REGISTRY_DECIDE_REQUEST_H
 
 #include "runtime/registry/id_gap.h"
 #include "runtime/registry/schemas_topic_records.h"
 
-// The registry accepts no new subject or schema once its in-memory state is this large.
+// Limit REGISTRY_BYTES_MAX (Schemas, bytes): The memory of the built-in registry. At this size it
+// accepts no new subject or schema, with error 42205.
 #define REGISTRY_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 struct registry_context {

@@ -425,7 +425,9 @@ static const struct server_setting known[] = {
     {settings_read_listeners, IN(kafka_listen), "--kafka-listen", .default_text = "127.0.0.1:9092",
      .term = {"listen.kafka", "string|table",
               .about = "The listener for Kafka clients: an address, a table, or a list of up to 7. "
-                       "The default is `127.0.0.1:9092`. `--kafka-listen` replaces them all.",
+                       "The default is `127.0.0.1:9092`. `--kafka-listen` replaces them all. Like "
+                       "the options for HTTP and the registry, it keeps the first listener's `tls` "
+                       "and `auth` unless they are `false`, so it never removes protection.",
               .example = "listen = { kafka = \"127.0.0.1:19092\" }"}},
     {settings_read_listeners, IN(http_listen), "--http-listen", .default_text = "127.0.0.1:8080",
      .term = {"listen.http", "string|table",
@@ -444,10 +446,9 @@ static const struct server_setting known[] = {
               .example = "advertise = { kafka = \"localhost:19092\" }"}},
     {read_address, IN(kafka_advertise), "--kafka-advertise",
      .term = {"advertise.kafka", "string",
-              .about =
-                  "The host, or host and port, that the first Kafka listener advertises. The "
-                  "default is the address that the client connected to. `--kafka-advertise` "
-                  "overrides it.",
+              .about = "The host, or host and port, that the first Kafka listener advertises. The "
+                       "default is the address that the client connected to. `--kafka-advertise` "
+                       "overrides it.",
               .example = "advertise = { kafka = \"localhost\" }"}},
     {read_jobs, .term = {"jobs", "string[]",
                          .about = "The job files, as paths or patterns. Each must match a file.",
@@ -545,8 +546,10 @@ static const struct server_setting known[] = {
               .example = "registry = { json_policy = \"strict\" }"}},
     {settings_read_text, IN(registry.url),
      .term = {"registry.url", "string",
-              .about = "An external registry, for jobs, commands and topics that require "
-                       "a schema. The embedded registry is then disabled.",
+              .about = "An external registry, for jobs, commands and topics that require a "
+                       "schema. The embedded registry is then disabled. The URL may have a "
+                       "path, but no password. leat calls it with libcurl, follows no "
+                       "redirects, and uses `https_proxy` and `http_proxy` except for loopback.",
               .example = "registry = { url = \"https://schemas.example\" }"}},
     {settings_read_text, IN(registry.user),
      .term = {"registry.user", "string",
@@ -564,7 +567,7 @@ static const struct server_setting known[] = {
                   "A file of certificates to trust for that registry, instead of the system's.",
               .example = "registry = { url = \"https://schemas.example\", ca = \"ca.pem\" }"}},
     {read_group, .term = {"metrics", "table", .about = "What `/metrics` shows.",
-                            .example = "metrics = { topics = \"all\" }"}},
+                          .example = "metrics = { topics = \"all\" }"}},
     {read_all, IN(server.all_metrics),
      .term =
          {"metrics.topics", "string",
@@ -606,7 +609,10 @@ static const struct server_setting known[] = {
     {read_negated, IN(kafka.never_create),
      .term = {"kafka.create", "boolean",
               .about = "Whether leat creates missing output topics and those in "
-                       "`topics`. The default is `true`.",
+                       "`topics`. The default is `true`. "
+                       "With `false`, a job waits for them. It also waits at its start for "
+                       "a topic that was deleted after it had published there, unless "
+                       "`topics` lists it.",
               .example = "kafka = { create = false }"}},
 };
 

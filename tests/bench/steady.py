@@ -1,10 +1,10 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Measures CPU, syncs, bytes and latency at steady rates, and the cost of ordinary job shapes.
 
     tests/bench/steady.py [--pairs N] [--only PART] [--before LEAT]
 
-docs/develop/steady-benchmarks.md describes the method.
+The section "Steady rates" of README.md in this directory describes the method.
 """
 import argparse
 import os

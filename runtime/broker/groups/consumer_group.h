@@ -20,6 +20,9 @@
 // successful write go to disk in one batch, one write at a time. A response is held back until all
 // earlier changes are on disk, so a member never sees state that a restart would lose. A failed
 // write needs no rollback, because the next write includes the same records.
+//
+// The assignor `range` shifts its ranges when members join or leave. After a static member has
+// crashed, its successor gets UNRELEASED_INSTANCE_ID until the session has expired.
 #ifndef LEAT_BROKER_CONSUMER_GROUP_H
 #define LEAT_BROKER_CONSUMER_GROUP_H
 
@@ -29,8 +32,13 @@
 #include "runtime/broker/topic_list_snapshot.h"
 #include "runtime/wire/messages.h"
 
-#define CONSUMER_PARTITIONS_MAX 100000 // per group; topics beyond this limit stay unassigned
-#define CONSUMER_PATTERNS_MAX 20       // limit on distinct subscription regexes per group
+// Limit CONSUMER_PARTITIONS_MAX (Broker, count): Partitions to which one group with
+// `group.protocol=consumer` subscribes. The remaining topics, in name order, are not assigned, and
+// the server logs a warning.
+#define CONSUMER_PARTITIONS_MAX 100000
+// Limit CONSUMER_PATTERNS_MAX (Broker, count): Distinct subscription patterns in one group with
+// `group.protocol=consumer`. More get 81 GROUP_MAX_SIZE_REACHED.
+#define CONSUMER_PATTERNS_MAX 20
 
 // Member epochs with a special meaning in a heartbeat.
 enum { EPOCH_JOIN = 0, EPOCH_LEAVE = -1, EPOCH_AWAY = -2 /* a static member that will be back */ };

@@ -16,15 +16,31 @@
 //
 // The state that follows the markers (COMMITTED or ABORTED) is written without waiting for the
 // sync. If a crash loses it, all later states are lost too, and the markers are written again.
+//
+// A timeout is noticed within a second, and failed markers are retried every second. After a
+// timeout or an administrator's abort, the producer may request a new epoch; librdkafka treats both
+// as fatal, and Java 4 the latter. A producer whose id another has taken is fenced for good. An
+// abort covers the whole transaction, even if Kafka's tool names one partition.
+//
+// If a topic is recreated during a transaction, a KIP-890 producer that continues in the same
+// partition gets OUT_OF_ORDER_SEQUENCE_NUMBER. Other producers get no error, as in Kafka.
 #ifndef LEAT_BROKER_TXN_TXN_COORDINATOR_H
 #define LEAT_BROKER_TXN_TXN_COORDINATOR_H
 
 #include "runtime/broker/journal.h"
 #include "runtime/broker/txn/txn_state_machine.h"
 
-// Limits on the number and total size of transactional ids. Beyond them, new ids are rejected.
-#define TXN_IDS_MAX (LEAT_TESTING ? 5000 : 500000)
-#define TXN_ID_BYTES_MAX (LEAT_TESTING ? 1024 * 1024 : 64 * 1024 * 1024)
+#if !LEAT_TESTING
+// Limit TXN_IDS_MAX (Broker, count): Transactional ids, and therefore open transactions. Each id
+// expires after `transactional.id.expiration.ms`. A further one gets 15 COORDINATOR_NOT_AVAILABLE.
+#define TXN_IDS_MAX 500000
+// Limit TXN_ID_BYTES_MAX (Broker, bytes): Total length of all transactional ids. A further id gets
+// 15 COORDINATOR_NOT_AVAILABLE.
+#define TXN_ID_BYTES_MAX (64 * 1024 * 1024)
+#else
+#define TXN_IDS_MAX 5000
+#define TXN_ID_BYTES_MAX (1024 * 1024)
+#endif
 
 struct txn_call {
     struct txn_event event;

@@ -75,7 +75,10 @@ static int sum_up(struct session *s)
         return command_failed(s->args, &e);
     if (s->run == 0 && s->broken == 0) {
         fprintf(stderr, "leat test: no test ran%s\n",
-                args_has(s->args, "--only") ? "; is -k correct?" : "");
+                args_has(s->args, "--only") ? "; is -k correct?"
+                : s->args->n_positional > 0
+                    ? "; without arguments, it runs jobs/*.lua and tests/*_test.lua"
+                    : "");
         return EXIT_FAILED;
     }
     return s->failed + s->broken == 0 ? EXIT_OK : EXIT_FAILED;
@@ -265,6 +268,7 @@ const struct command command_test = {
         "if there are more than 200 orders, a sample is run\n"
         "  pace    the job reads the input live, or as a backlog from any record on\n"
         "  retry   each record in turn fails, is parked, and is retried after the last record\n"
+        "  response  an HTTP sink's responses arrive in reverse order, and each in turn is lost\n"
         "Tables, published records, parked records and counters must be the same at each assertion "
         "and at the end of the test. Published records are compared in order. In an `order` "
         "variation they are compared per key, and reals may differ by rounding. Downstream of "

@@ -90,7 +90,8 @@ const struct command command_job = {
     .summary = "show what each operator of a running job does and costs",
     .details = "Shows for each operator: the records that it has received, dropped or skipped "
                "since the job started; its late and parked records; the rows that it stores, "
-               "counted up to 10000; and an estimate of its total time in nanoseconds.",
+               "counted up to 10000; and an estimate of its total time in nanoseconds. The time "
+               "is measured on about one record in a thousand.",
     .examples = "  leat job orders\n"
                 "  leat job orders --late",
     .min_positional = 1,
@@ -227,7 +228,11 @@ const struct command command_try = {
         "Runs one record through a running job, with the job's real tables and state, and rolls "
         "everything back. Nothing is published. Give a value, or write the topic as "
         "TOPIC:PARTITION@OFFSET for a stored record. In that case the result also shows what was "
-        "recorded: whether the job has read the record, parked it or found it late.",
+        "recorded: whether the job has read the record, parked it or found it late.\n\n"
+        "If the record takes several branches, the verdict is that of the most informative one, "
+        "and the others are listed with it. A dry run cannot tell which of two duplicates was "
+        "dropped, and a deletion that succeeded finds no row the second time. The record may also "
+        "be on an external cluster.",
     .examples = "  leat try orders shop.events:0@1830\n"
                 "  leat try orders shop.events:0@1830 --expect o1\n"
                 "  leat try orders shop.events '{\"type\": \"Paid\", \"id\": \"o1\"}' -k o1",

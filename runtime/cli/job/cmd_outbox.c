@@ -2,6 +2,9 @@
 //
 // leat outbox: shows the output records that jobs have not published yet, by topic and with their
 // age. Its verbs unblock those records, and act on sinks.
+//
+// `send` and `drop` resolve all records that wait for a deleted topic in one transaction. On an
+// external Kafka cluster, `drop` requires the topic's name.
 #include <stdio.h>
 #include <unistd.h>
 
@@ -342,8 +345,13 @@ const struct command command_outbox = {
         "  drop   discards the queued and parked deliveries; later ones are sent\n"
         "  accept lets a PostgreSQL sink take over tables that do not match the job\n"
         "  repair compares its mirrors with their tables, and resyncs those that differ\n"
-        "Without a name, pause and resume apply to all sinks of the job.\n"
-        "backfill sends the current rows of the tables whose changes feed a sink, with new ids.\n"
+        "Without a name, pause and resume apply to all sinks of the job. pause, resume, drop and "
+        "accept also work while no server runs. If a topic and a sink have the same name, drop "
+        "means the sink, unless you give --topic. Actions are stored with their user and reason "
+        "in the job's table _leat_rulings.\n"
+        "backfill sends the current rows of the tables whose changes feed a sink, with new ids. "
+        "It needs a running job, and asks first. --dry-run counts the rows before any filter, and "
+        "--wait fails unless all were queued. drop also cancels a backfill.\n"
         "A job with shards cannot match. The list and the other actions cover all its shards.",
     .examples = "  leat outbox\n"
                 "  leat outbox shop --data /var/lib/leat --json\n"

@@ -406,7 +406,13 @@ const struct command command_serve = {
                "    [\"shop.orders\"] = { partitions = 6, retention = \"forever\" } } }\n"
                "With --json each line of output is a JSON object, for a log collector. SIGHUP "
                "reloads the jobs that have changed, and starts new job files that match the "
-               "patterns in `jobs`. The server notifies systemd when it is ready (Type=notify).",
+               "patterns in `jobs`. The server notifies systemd when it is ready (Type=notify). "
+               "Type=notify-reload works too. A pattern's directory may be empty at first.\n\n"
+               "On a terminal the server shows a live view, and otherwise a line for each "
+               "event. With --json, stdout has each job as in /status, and "
+               "stderr has events with the fields time, level, where and text. With "
+               "--log json, the level is error, warn, info or, with --verbose, debug, "
+               "and the area is job or a component such as broker.",
     .examples = "  leat serve\n"
                 "  leat serve leat.lua\n"
                 "  leat serve jobs/shop.lua --data /var/lib/leat --topic shop.events=6",
@@ -424,12 +430,15 @@ const struct command command_run = {
     .arguments = "JOB.lua...",
     .summary = "run jobs with a live view, for development",
     .details =
-        "When a job file is saved, the job switches to the new version after its current step, if "
-        "the change can be applied in place (see `leat plan`). Otherwise the old version "
-        "continues, and the reason is shown. With --json each line of output is a JSON object, and "
-        "there is no live view.\n\n"
+        "When a job file is saved, it is deployed as by `leat reload`. If that cannot be done, or "
+        "needs your approval, the old code continues, and the reason is shown. With --json each "
+        "line of output is a JSON object, and there is no live view.\n\n"
+        "Unlike `leat serve`, it creates topics on first use, stops on SIGHUP, and starts a "
+        "consumer group at once instead of waiting 3 s for more members.\n\n"
         "With --exec the server uses free ports and a temporary directory, which are passed to the "
-        "command in LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. The exit code is the command's.",
+        "command in LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. LEAT_TOKEN has the admin token. The "
+        "command runs with `sh -c`, and only if the jobs start. The exit code is the command's, or "
+        "1 if only the server fails. After a failure, the server's log goes to standard error.",
     .examples = "  leat run job.lua\n"
                 "  leat run jobs/*.lua -p limit=95\n"
                 "  leat run job.lua --kafka kafka-1:9092,kafka-2:9092\n"

@@ -396,7 +396,14 @@ const struct command command_verify = {
                "standby's, are compared with their checksums. A running server does that, and "
                "rebuilds a damaged copy. A running server is also told about damaged partitions, "
                "which a node of a cluster then copies from another node. It also compares the "
-               "jobs' mirrors in PostgreSQL with their tables.",
+               "jobs' mirrors in PostgreSQL with their tables.\n"
+               "--json prints one object with `state` (sound, damaged or unchecked), `findings`, "
+               "and the counts databases, partitions, segments, records, bytes, views, "
+               "views_not_compared and copies_not_compared. A finding has kind, damage, file, "
+               "why and advice, and where known topic, partition, position, bytes, first_offset "
+               "and next_offset, the first unaffected one. A view is not compared if it has "
+               "errors, is about to be rebuilt, or differs and depends on an order that its SQL "
+               "leaves open.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
                 "  leat verify /mnt/snapshot/leat --records",
@@ -405,7 +412,9 @@ const struct command command_verify = {
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
                 {"--records", 0, NULL, "also decompress every batch and decode its records"},
                 {"--no-mirrors", 0, NULL, "do not compare the mirrors in PostgreSQL"},
-                {"--require-mirrors", 0, NULL, "also fail if a mirror differs or was not compared"},
+                {"--require-mirrors", 0, NULL,
+                 "also fail if a mirror differs or was not compared; on a standby or follower, "
+                 "ask the job's owner to compare"},
                 {"--accept-metadata", 0, NULL,
                  "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,

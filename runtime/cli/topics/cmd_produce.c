@@ -7,6 +7,9 @@
 // nothing. Where it ends in the middle nevertheless (a broker that dies, a full disk, Ctrl-C, a
 // broken line of standard input), it says how many records are in the topic, and --skip goes on
 // after them.
+//
+// A refused connection fails within a second, as in `leat consume` and `leat topics`. With
+// --timeout, all three wait for a server that is still starting.
 #include <stdio.h>
 #include <unistd.h>
 
@@ -583,7 +586,15 @@ const struct command command_produce = {
         "With --schema, each record is encoded with a registered Avro, Protobuf or JSON schema,\n"
         "and with --proto as Protobuf without a schema id. The schema's types also determine how\n"
         "CSV is read. It accepts values as `leat consume` prints them. With --key-schema or\n"
-        "--key-proto and no key, the key is built from the record's fields of the same names.",
+        "--key-proto and no key, the key is built from the record's fields of the same names.\n"
+        "With --key-schema, the keys of --key, --with-key and --delete are parsed as JSON, unless\n"
+        "the key schema is a string.\n\n"
+        "--set adds or replaces a field. Its value is a number if it has JSON's number syntax,\n"
+        "unless --text names the field. Notes on how the input was read go to standard error or,\n"
+        "with --json, to the field `notes`. With --lines, invalid UTF-8 is sent unchanged. A\n"
+        "record above the topic's max.message.bytes is rejected, and then nothing of its file is\n"
+        "sent. With --json, an interrupted load is reported on standard error, with the fields\n"
+        "error, topic, records, unknown, skip and last.",
     .examples = "  leat produce telemetry readings.ndjson --key assetId\n"
                 "  leat produce orders orders.csv --schema orders-value --key id\n"
                 "  leat produce telemetry pump-7.csv --set assetId=pump-7 --key assetId\n"
@@ -600,7 +611,7 @@ const struct command command_produce = {
          {"--with-header", 0, "NAME=TEXT", "give every record this header; repeatable"},
          {"--time", 0, "TIME", "give every record this timestamp: 2026-01-01T12:00Z, -1h"},
          {"--again", 0, "POSITION",
-          "send a copy of the topic's record at PARTITION@OFFSET; repeatable"},
+          "send a copy of the record at PARTITION@OFFSET to its partition; repeatable"},
          {"--delete", 0, "KEY", "send a tombstone for this key; repeatable"},
          {"--schema", 0, "SUBJECT[@N]", "encode values with this schema, or its version N"},
          {"--key-schema", 0, "SUBJECT[@N]", "encode keys with this schema"},

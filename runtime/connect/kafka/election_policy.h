@@ -17,14 +17,19 @@
 //                   one is unable and assigned, and there are other members leaves after a delay
 //                   another member has far less to do                       leaves after a delay
 //
+// "Far less" is at least two shards fewer. Without that rule, jobs with fewer shards than there are
+// processes would all stay on the process that started first.
+//
 // Leaving interrupts the job's other shards in this process, so each delay doubles with every use.
 // A shard that retries, as after a full disk, is unable only in spells. Those add up to the delay.
 // Members that each hold the shard that only the other can run must not leave together, or they
 // would get the same assignment again. So the member of the lowest rank stays a little longer.
+//
+// A process with --standby joins only once its copies of all the job's shards have caught up. One
+// without that option joins at once.
 #ifndef LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 #define LEAT_CONNECT_KAFKA_ELECTION_POLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "runtime/base/lease_step.h"

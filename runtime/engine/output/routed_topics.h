@@ -19,6 +19,17 @@
 // The job database has a NUMBER_ROUTED for each topic, and one for each pattern, which counts
 // its topics. Both commit with the topic's first record, so max_topics does not
 // depend on restarts.
+//
+// After a restart the job finds its computed topics in the relay's marks and, on the embedded
+// broker, by its producer id. So a restored database is compared with all of them.
+//
+// The corrections of a reload must fit into what max_topics has left, but their topics count only
+// once a later record goes there. `leat replay` does not know the topics that the job does not
+// write, so it reports a record whose route collided with one of them as a difference.
+//
+// A name is refused, with the class `type`, if it differs from another topic's only in "." and "_",
+// or is another job's event topic. `leat test` cannot detect that either. On an external cluster,
+// opening the outputs starts a new producer, and the job waits if it may not create the topic.
 #ifndef LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 #define LEAT_ENGINE_OUTPUT_ROUTED_TOPICS_H
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests what is generated from the job language's tables: the reference and editor definitions.
 
@@ -88,7 +88,7 @@ class Reference(InDirectory):
         self.assertEqual([n["name"] for n in TABLES["names"]], re.findall(r"\$\w+", names))
 
     def test_the_job_and_the_types_on_the_page_of_the_language_load(self) -> None:
-        job = re.findall(r'(?ms)^    job "alerts".*?:to .*?\n', PAGE)[0]
+        job = re.findall(r'(?ms)^job "alerts".*?:to .*?\n', PAGE)[0]
         cells = " ".join(re.findall(r"(?m)^\| (`.*?) \|", PAGE.split("## Types")[1]))
         types = re.findall(r"`(.*?)`", cells.replace("p,s", "9,2"))
         self.assertEqual(len(types), 9)
@@ -116,7 +116,9 @@ class Editors(InDirectory):
 
     def test_it_has_every_description(self) -> None:
         text = self.words.replace("\n---", " ")
-        for kind in TABLES.keys() - {"names", "server", "classes", "metrics", "own_tables"}:
+        not_lua = {"names", "server", "classes", "metrics", "own_tables", "edition_rules",
+                   "topic_settings", "broker_settings", "apis"}
+        for kind in TABLES.keys() - not_lua:
             for entry in TABLES[kind]:
                 self.assertTrue(entry["about"] in text, entry["name"])
                 for name, setting in generate_doc_pages.all_settings(entry):

@@ -1,9 +1,12 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs the commands that read a job's files with --data and with --http, and compares them.
 
 Two servers have the same jobs and records. A command that reads runs both ways on one of them. A
 command that changes something runs with --data on one, and with --http on the other.
+
+With --http, `leat outbox` lists only the loaded jobs that the caller may read. An action needs a
+server that runs the job, and is audited.
 """
 import json
 import re

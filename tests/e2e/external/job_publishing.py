@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests publishing to an external cluster, with and without transactions.
 
@@ -345,6 +345,7 @@ class Publishing(unittest.TestCase):
         self.assertEqual(self.values_up_to(2), [2])
 
     def test_rows_for_a_deleted_output_can_be_sent_after_a_restart(self) -> None:
+        # `leat outbox send`, `drop` and `accept` recreate the topic with the cluster's defaults.
         server = self.server()
         self.cluster.delete(self.output)
         self.send([1])

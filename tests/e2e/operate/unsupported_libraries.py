@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """leat refuses a library that breaks an assumption, when it is configured or first used.
 
@@ -21,7 +21,7 @@ WRAPPER = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <string.h>
-#define REAL ((int (*)())dlsym(RTLD_NEXT, __func__))
+#define REAL ((int (*)(...))dlsym(RTLD_NEXT, __func__))
 """
 
 
@@ -40,7 +40,7 @@ class LibraryTest(unittest.TestCase):
 
     def compile(self, source: str, *options: str) -> None:
         (self.dir / "wrapper.c").write_text(source)
-        self.call("cc", "-std=gnu11", "-fPIC", "wrapper.c", *options)
+        self.call("cc", "-std=gnu23", "-fPIC", "wrapper.c", *options)
 
 
 class AtFirstUse(LibraryTest):
@@ -63,7 +63,7 @@ class AtFirstUse(LibraryTest):
             """static unsigned char dump[9999]; static size_t n;
             static int keep(void *L, void *p, size_t k, void *arg) {
                 memcpy(dump + n, p, k); n += k; return 0; }
-            int lua_dump(void *L, int (*write)(), void *arg, int strip) {
+            int lua_dump(void *L, int (*write)(...), void *arg, int strip) {
                 n = 0; REAL(L, keep, arg, strip); EDIT; return write(L, dump, n, arg); }
             """.replace("EDIT", edit),
         )
@@ -110,7 +110,7 @@ class AtFirstUse(LibraryTest):
 class WhenConfigured(LibraryTest):
     def configure(self, script: str, *options: str, fails: bool = True) -> str:
         (self.dir / "CMakeLists.txt").write_text(
-            f"""cmake_minimum_required(VERSION 3.22)
+            f"""cmake_minimum_required(VERSION 4.4)
             project(probe C)
             set(CMAKE_MODULE_PATH "{ROOT}/cmake")
             find_package(PkgConfig)
@@ -137,7 +137,7 @@ class WhenConfigured(LibraryTest):
         self.call("objcopy", "--redefine-sym", "raft_step=real_step", archive, "lib/libraft.a")
         self.compile(
             f"""#include "include/raft.h"
-            int real_step();
+            int real_step(...);
             static struct raft_entry copy;
             int raft_step(struct raft *r, struct raft_event *e, struct raft_update *u) {{
                 int rc = real_step(r, e, u); {after_step}; return rc; }}""",

@@ -1,11 +1,11 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Runs real Kafka clients against a server with TLS, logins and ACLs, and prints a matrix.
 
     secure_client_matrix.py                        everything
     secure_client_matrix.py sarama java-4 plain    these clients in these scenarios
 
-The matrix is summarized in docs/security/clients.md. LEAT is the path of the binary.
+The matrix is summarized in README.md. LEAT is the path of the binary.
 """
 
 import argparse

@@ -1,8 +1,8 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Datasette, SQLAlchemy and DuckDB list and read all tables of a running job, through current.db.
 
-Python's sqlite3 is the oracle. The programs of docs/jobs/sqlite-tools.md run as printed.
+Python's sqlite3 is the oracle. Their programs in docs/jobs/applications.md run as printed.
 """
 
 import contextlib
@@ -28,7 +28,7 @@ import sqlalchemy as sa
 from tests.support.server import ROOT, Server, free_port, leat, main, until
 
 SCANNER, = Path(duckdb_extension_sqlite_scanner.__file__).parent.glob("**/*.duckdb_extension")
-GUIDE = (ROOT / "docs/jobs/sqlite-tools.md").read_text()
+GUIDE = (ROOT / "docs/jobs/applications.md").read_text().split("\n## SQLite tools\n")[1]
 SHOP = """job "shop" { edition = 5 }
 local sales = from "sales" { time = "at", schema = schema "sale" {
     id = "integer", shop = "text?", title = "text", price = "decimal(10,2)", at = "time" } }
@@ -179,8 +179,8 @@ class Tools(unittest.TestCase):
             shown = db.sql("""select (price * 0.01)::text,
                 split_part(cost, ':', 2)::decimal(38,2)::text, epoch_ms("at")::text,
                 make_timestamp(exact)::text, paid::boolean from sales""")
-            self.assertEqual(shown.fetchone(), ("12.50", "-1.25", "2026-03-05 10:00:00",
-                                                "2026-03-05 10:00:00.000001", True))
+            self.assertEqual(shown.fetchall()[0], ("12.50", "-1.25", "2026-03-05 10:00:00",
+                                                   "2026-03-05 10:00:00.000001", True))
 
     def test_duckdb_lists_the_tables_of_an_earlier_edition(self) -> None:
         code = SHOP.replace("edition = 5", "edition = 4")
