@@ -18,6 +18,9 @@ target_compile_options(leat_flags INTERFACE
     -Wimplicit-fallthrough -fno-common)
 # In a unit, -Wshadow would also see the statics of other files. tests/tools/lint gives it to each file.
 target_compile_options(leat_flags INTERFACE $<$<C_COMPILER_ID:GNU>:-Wshadow=local>)
+# A job gives the same results on every processor. On ARM64, GCC would make `char` unsigned, and
+# would round a multiplication and an addition once instead of twice.
+target_compile_options(leat_flags INTERFACE -fsigned-char -ffp-contract=off)
 target_link_libraries(leat_flags INTERFACE Threads::Threads m)
 if(LEAT_WERROR)
     target_compile_options(leat_flags INTERFACE -Werror)
@@ -37,6 +40,10 @@ if(LEAT_SANITIZE)
     target_compile_options(leat_flags INTERFACE
         -fsanitize=${LEAT_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     target_link_options(leat_flags INTERFACE -fsanitize=${LEAT_SANITIZE})
+endif()
+# Processors convert a float beyond an integer's range differently, and GCC's UBSan leaves this out.
+if(LEAT_SANITIZE MATCHES undefined)
+    target_compile_options(leat_flags INTERFACE -fsanitize=float-cast-overflow)
 endif()
 # The tests start leat thousands of times. UBSan's messages need 40 MB of descriptors, which ASan
 # would register at each start and scan for leaks at each exit, so UBSan traps instead. A

@@ -16,8 +16,23 @@
 
 #include "runtime/base/assert.h"
 
+// The processor's instructions, and the attribute of a function that may use them. Each works on a
+// register of its own width, which saves a conversion between two steps.
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#define CRC_TARGET __attribute__((target("sse4.2")))
+#define CRC_SUPPORTED() (__builtin_cpu_init(), __builtin_cpu_supports("sse4.2"))
+#define CRC_REGISTER uint64_t
+#define CRC_STEP_8 _mm_crc32_u64
+#define CRC_STEP_1 _mm_crc32_u8
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#define CRC_TARGET __attribute__((target("+crc")))
+#define CRC_SUPPORTED() ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+#define CRC_REGISTER uint32_t
+#define CRC_STEP_8 __crc32cd
+#define CRC_STEP_1 __crc32cb
 #endif
 
 #define POLY_REFLECTED 0x82f63b78u
@@ -25,7 +40,6 @@
 enum { LANE = 1360, JOIN_MIN = 3 * LANE }; // 4080: the first size at which three lanes fit
 
 static uint32_t slices[8][256];
-static uint32_t lane_shift[4][256];
 static uint32_t (*crc_run)(uint32_t reg, const uint8_t *p, size_t n);
 
 static uint32_t run_portable(uint32_t reg, const uint8_t *p, size_t n)
@@ -56,7 +70,9 @@ static void slices_fill(void)
             slices[k][n] = slices[0][slices[k - 1][n] & 255] ^ (slices[k - 1][n] >> 8);
 }
 
-#if defined(__x86_64__)
+#if defined(CRC_TARGET)
+
+static uint32_t lane_shift[4][256];
 
 // Shifting is linear: it is enough to shift the 32 single bits and to add up.
 static void lane_shift_fill(void)
@@ -89,28 +105,28 @@ static inline uint64_t load_u64(const uint8_t *p)
     return x;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t run_sse(uint32_t reg, const uint8_t *p, size_t n)
+CRC_TARGET static uint32_t run_instructions(uint32_t reg, const uint8_t *p, size_t n)
 {
-    uint64_t a = reg;
+    CRC_REGISTER a = reg;
 
     for (; n >= JOIN_MIN && n >= 4096; n -= JOIN_MIN, p += JOIN_MIN) {
         // The lanes are too short for the processor's own prefetching.
         const uint8_t *next = n >= (size_t)2 * JOIN_MIN ? p + JOIN_MIN : p;
-        uint64_t b = 0, c = 0;
+        CRC_REGISTER b = 0, c = 0;
 
 #pragma GCC unroll 2
-        for (int i = 0; i < LANE; i += 8, next += 3 * sizeof a) {
+        for (int i = 0; i < LANE; i += 8, next += 3 * sizeof(uint64_t)) {
             __builtin_prefetch(next);
-            a = _mm_crc32_u64(a, load_u64(p + i));
-            b = _mm_crc32_u64(b, load_u64(p + LANE + i));
-            c = _mm_crc32_u64(c, load_u64(p + 2 * LANE + i));
+            a = CRC_STEP_8(a, load_u64(p + i));
+            b = CRC_STEP_8(b, load_u64(p + LANE + i));
+            c = CRC_STEP_8(c, load_u64(p + 2 * LANE + i));
         }
         a = shifted(shifted((uint32_t)a)) ^ shifted((uint32_t)b) ^ (uint32_t)c;
     }
     for (; n >= 8; n -= 8, p += 8)
-        a = _mm_crc32_u64(a, load_u64(p));
+        a = CRC_STEP_8(a, load_u64(p));
     for (; n > 0; n--, p++)
-        a = _mm_crc32_u8((uint32_t)a, *p);
+        a = CRC_STEP_1((uint32_t)a, *p);
     return (uint32_t)a;
 }
 
@@ -120,11 +136,10 @@ __attribute__((constructor)) static void crc32c_choose(void)
 {
     slices_fill();
     crc_run = run_portable;
-#if defined(__x86_64__)
-    __builtin_cpu_init();
-    if (__builtin_cpu_supports("sse4.2")) {
+#if defined(CRC_TARGET)
+    if (CRC_SUPPORTED()) {
         lane_shift_fill();
-        crc_run = run_sse;
+        crc_run = run_instructions;
     }
 #endif
 }
