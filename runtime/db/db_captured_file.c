@@ -53,11 +53,17 @@ static uint32_t frames_max(const struct captured_file *f)
     return fail_switch("small_wal_limit") ? 256 : 512 * 1024 * 1024 / (uint32_t)f->page_bytes;
 }
 
+// Another program may be committing. Acquire loads take the place of SQLite's read barrier: without
+// them a weakly ordered CPU may read the second copy, or the frames' pages, before the first copy.
 static struct index_header read_header(const struct captured_file *f, size_t copy)
 {
     struct index_header h;
+    const volatile uint32_t *from = (const volatile void *)(f->index + copy * sizeof h);
+    uint32_t words[sizeof h / sizeof *from];
 
-    memcpy(&h, (const uint8_t *)f->index + copy * sizeof h, sizeof h);
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        words[i] = __atomic_load_n(&from[i], __ATOMIC_ACQUIRE);
+    memcpy(&h, words, sizeof h);
     return h;
 }
 

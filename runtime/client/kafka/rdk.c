@@ -10,8 +10,8 @@
     "on Debian: apt-get install librdkafka1, or name a file of version 2.0 or newer in "           \
     "LEAT_RDKAFKA"
 
-// The library is loaded once for the process, and so is this.
-static void *(*opaque_of)(const rd_kafka_t *rk);
+// The library is loaded once for the process, and so is this. Each rdk_load stores it again.
+static void *(*_Atomic opaque_of)(const rd_kafka_t *rk);
 
 void *rdk_opaque(const rd_kafka_t *rk)
 {
