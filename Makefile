@@ -130,7 +130,7 @@ campaigns:
 tier-%: packages-test-all
 	@$(call tier,$*) -j $(JOBS)
 
-tier-release: release
+tier-release tier-install: release
 tier-install: packages-fresh
 
 bench: release
