@@ -105,6 +105,8 @@ static void measure(struct table_print *t)
         struct table_column *column = &t->columns[i % t->n_columns];
         struct table_cell *c = &t->cells[i];
 
+        if (c->null && !t->style.is_data)
+            c->text = BYTES_LIT("-"); // a blank would shift the later columns for awk
         buf_clear(&shown);
         escape_append(&shown, c->text, ESCAPE_LINE);
         if (shown.n != c->text.n)

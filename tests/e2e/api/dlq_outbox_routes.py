@@ -310,6 +310,8 @@ class Outboxes(unittest.TestCase):
         self.enterContext(server)
         (row,) = server.get("/v1/outbox").json["in"]
         self.assertEqual((row["rows"], row["taken_at"], path in row["why"]), (None, None, True))
+        listed = leat("outbox", "--in", "-d", server.data).out
+        self.assertEqual(listed.splitlines()[1].split()[2:5], ["-"] * 3)
         with contextlib.closing(sqlite3.connect(path + ".new")) as db:
             db.executescript("""
                 create table outbox (seq integer primary key autoincrement, id text,

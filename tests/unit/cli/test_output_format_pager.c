@@ -35,7 +35,7 @@ static void each_format_has_its_escapes(void **state)
 
     (void)state;
     for (enum table_format f = 0; f < TABLE_FORMATS; f++) {
-        write_row("a|\t\"", (struct table_style){.format = f}, &out);
+        write_row("a|\t\"", (struct table_style){.format = f, .is_data = true}, &out);
         assert_string_equal(buf_cstr(&out), expected[f]);
         write_row("\x1b[2J\xc2\x9b", (struct table_style){.format = f, .width = 80}, &out);
         assert_null(strpbrk(buf_cstr(&out), "\x1b\x9b"));
