@@ -511,8 +511,8 @@ static void append_restored(const struct restore *r, struct buf *out)
         wrap_append(out, stdout, 0, "HTTP sinks are paused until the restore is finished.");
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
-                    "The records that were written to topics after the backup are lost. Start the "
-                    "server, and restart its clients: new records will reuse those offsets.");
+                    "The records that were written to topics after the backup are lost, and new "
+                    "records will reuse their offsets, so the server's clients must be restarted.");
 }
 
 // Runs the restore with the lists of --erasures, which are checked first.

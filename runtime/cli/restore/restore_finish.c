@@ -254,6 +254,9 @@ int restore_finish_after(const struct args *a, const char *data_dir, struct buf 
         put_json(&f, "finish", out);
     else
         append_text(&f, out);
+    if (!f.json && f.job == NULL && f.failure.code == 0)
+        wrap_append(out, stdout, 0, "%s the server.",
+                    f.lists[STEPS].n > 0 && f.reason == NULL ? "After that, start" : "Start");
     if (f.reason != NULL && f.failure.code != 0)
         rc = err_set(e, LEAT_EINVAL,
                      "the files are restored, but run `leat restore --finish` when the server "

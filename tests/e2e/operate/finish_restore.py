@@ -196,6 +196,15 @@ class OwnBroker(Service):
         self.server.start()
         self.expect(lost=("copy", "split", "saga", "drain", "books seen"))
 
+    def test_the_server_is_to_be_started_after_the_decisions(self) -> None:
+        for name, options, end in (
+                ("waits", (), "--accept --reason TEXT`. After that, start the server."),
+                ("accepted", ACCEPT, "when they run. Start the server.")):
+            text = " ".join(leat("restore", self.backups, *options, "--data",
+                                 Path(self.server.folder, name)).out.split())
+            self.assertTrue(text.endswith(end), text)
+            self.assertNotIn("Start the server", text.removesuffix(end))
+
     def test_each_job_beside_newer_topics(self) -> None:
         for job in self.jobs:
             self.assertIn("leat restore --finish --accept", " ".join(
