@@ -448,7 +448,9 @@ const struct command command_switch = {
                "change does not affect, the command shows examples, and the old version stays "
                "until --accept is given. Interrupting the command does not stop the build. "
                "The shards of a job switch together. The command also shows what becomes of "
-               "pending timers, deadlines and sorted records.",
+               "pending timers, deadlines and sorted records.\n\n"
+               "An edited file of edition 5 without `version` is deployed as by `leat reload`. "
+               "--accept then answers only a question that has been asked already.",
     .examples = "  leat switch orders\n"
                 "  leat switch orders --hold\n"
                 "  leat switch orders --accept",

@@ -690,11 +690,17 @@ static int submit_loaded(struct replicated_shard *first, struct replicated_shard
     how.version = submission_copy_file(own, &code);
     how.code = buf_bytes(&code);
     how.decides = how.version == 0;
-    if (how.decides && switches) { // the switch is for a build that a rollout has begun
-        buf_deinit(&code);
-        return 0;
+    int rc = 0;
+    if (how.decides && switches) {
+        // If the file is deployed, the switch is for the build that its rollout has begun.
+        if (own->file_digest == first->deployed_digest ||
+            (rc = submission_switch_to_edit(&how, e)) != 0) {
+            buf_deinit(&code);
+            return rc;
+        }
+        switches = false;
     }
-    int rc = vet_file(first, how, e);
+    rc = vet_file(first, how, e);
     if (rc == 0) {
         rc = switches ? submission_ask(own, &how, json, e)
                       : deployed_job_roll_out(own->deployed, &how, json, e);

@@ -81,6 +81,9 @@ struct submission {
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
 
+// Turns a switch into a reload, for an edited file with automatic versions. It refuses `hold`.
+int submission_switch_to_edit(struct submission *how, struct err *e) LEAT_CHECKED;
+
 // Tests whether this process has a file for the job.
 bool server_job_has_file(struct server *s, const struct hosted_job *j);
 // Tests whether the job's file, which has automatic versions, waits for an answer to a question.

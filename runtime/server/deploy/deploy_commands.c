@@ -9,6 +9,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
 #include "runtime/jobs/deploy/deploy_preview.h"
+#include "runtime/jobs/deploy/watch.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/server/deploy/deploy_report.h"
@@ -82,6 +83,38 @@ static int reload_here(struct server *s, const struct hosted_job *j, const struc
     return rc;
 }
 
+int submission_switch_to_edit(struct submission *how, struct err *e)
+{
+    how->action = SUBMISSION_RELOAD;
+    how->accept = false; // it cannot be meant for a question that has not been asked yet
+    return how->hold ? err_set(e, LEAT_EINVAL,
+                               "the edited job file has no `version`, so it cannot be held: set "
+                               "one, or run the command without --hold")
+                     : 0;
+}
+
+// Tests whether the job's file has automatic versions and other code than the job, and has been
+// saved or has had its build abandoned since the last deployment.
+static bool has_undeployed_edit(struct server *s, const struct hosted_job *j)
+{
+    const struct deployed_job *job = deployed_job_of_file(s, j->file);
+    const struct deployed_shard *shard = &job->shards[j->shard];
+    uint64_t state = watch_state(j->file);
+    struct plan *saved =
+        job->file != NULL ? preview_load(job->file, &s->config.script, &(struct err){0}) : NULL;
+    struct hosted_job **jobs;
+
+    (void)server_jobs_lock(s, &jobs);
+    const struct plan *newest = server_newest_plan(jobs[shard->slot]);
+    bool has =
+        saved != NULL && saved->is_automatic && newest != NULL &&
+        script_code_digest(saved->code, false) != script_code_digest(newest->code, false) &&
+        (jobs[shard->slot]->loaded != state || (shard->abandoned.n > 0 && !shard->is_remote));
+    server_jobs_unlock(s);
+    plan_free(saved);
+    return has;
+}
+
 int server_deploy_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e)
 {
@@ -94,10 +127,15 @@ int server_deploy_file(struct server *s, const struct hosted_job *j, const struc
     if (replica != NULL) {
         return submission_run_command(replica, j, how, json, e);
     }
-    if (how->action == SUBMISSION_SWITCH) {
+    if (how->action == SUBMISSION_SWITCH && !has_undeployed_edit(s, j)) {
         return 0;
     }
-    if (how->action == SUBMISSION_PREVIEW) {
+    if (how->action == SUBMISSION_SWITCH) {
+        struct submission reload = *how;
+
+        rc = submission_switch_to_edit(&reload, e);
+        rc = rc != 0 ? rc : reload_here(s, j, &reload, json, e);
+    } else if (how->action == SUBMISSION_PREVIEW) {
         deploy_report_changes(j, &s->config, BYTES_NULL, json);
         rc = deploy_report_upgrades(j, json, e);
     } else {

@@ -424,11 +424,12 @@ void deploy_prune(struct server *s)
 
 // --- switch and rollback commands ---
 
+// Tests whether the file loads, and names this version. 0 stands for automatic versions.
 static bool names_version(struct server *s, const char *file, int version)
 {
     struct hosted_job *saved = hosted_job_new(file);
     bool names = hosted_job_load(saved, &s->config.script, &(struct err){0}) == 0 &&
-                 !saved->plan->is_automatic && saved->plan->version == version;
+                 (saved->plan->is_automatic ? 0 : saved->plan->version) == version;
 
     server_discard(saved);
     return names;
@@ -457,16 +458,17 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
         return err_set(e, LEAT_EINVAL, JOB_IS_RETIRED);
     if (j->placeholder)
         return failover_reload_deployed(s, i, e);
-    if (server_newest_plan(j)->is_automatic) // only a deployment begins its builds
-        return 0;
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
     bool replicated = failover_hosts(s, i); // the deployed code then stands for the job file
     bool saved = !replicated && j->loaded != watch_state(j->file);
+    // Only a deployment begins an automatic build, and server_deploy_file has seen to an edit.
+    if (server_newest_plan(j)->is_automatic && (!saved || names_version(s, j->file, 0)))
+        return 0;
     // An earlier rollback or refusal is no reason to restart the build of the wanted version.
     bool current = rebuild_is_active(j->rebuild) || (roles.declined == 0 && j->note[0] == 0);
     if (current && !saved && !rebuild_is_rollback(j->rebuild) && !rebuild_has_stopped(j->rebuild))
         return 0;
-    if (saved && names_version(s, j->file, roles.of[JOB_RUNS]))
+    if (saved && roles.of[JOB_RUNS] != 0 && names_version(s, j->file, roles.of[JOB_RUNS]))
         return err_set(e, LEAT_EINVAL,
                        "%s names version %d, which is already running: set a new version, or "
                        "change the job in place with `leat reload %s`",

@@ -36,6 +36,19 @@ class ThreeNodes(OrdinaryEdits, Case):
 
 
 class Files(Case):
+    def test_a_switch_deploys_an_edited_file_with_or_without_a_version(self):
+        self.start(jobs={"shop.lua": self.shop.code(self.tag)})
+        self.feed(30)
+        self.expect()
+        node = self.cluster.followers()[0]
+        self.shop = Shop(least=30)
+        code = self.shop.code(self.tag)
+        for text, version in (code, 2), (code.replace("edition", "version = 7, edition"), 7):
+            node.file("shop.lua", text)
+            leat("switch", "shop", "--data", node.data)
+            self.assertEqual(node.get("/v1/jobs/shop/versions").json["runs"], version)
+            self.expect()
+
     def test_an_edit_on_one_node_is_deployed_and_the_others_revert_nothing(self):
         self.start(jobs={"shop.lua": self.shop.code(self.tag)})
         self.feed(30)

@@ -425,6 +425,48 @@ class Files(Case):
         self.expect()
         self.until("the problem ends", lambda: "switch" not in self.problems())
 
+    def test_a_switch_deploys_an_edited_file(self):
+        self.begin_with_file()
+        self.edit_file(least=10)
+        self.assertIn("cannot be held", self.command("switch", "shop", "--hold", code=1))
+        self.assertIn("table shops is recomputed", self.command("switch", "shop"))
+        self.expect()
+        self.assertNotIn("deployed", self.command("switch", "shop"))
+        self.expire()
+        self.edit_file(minutes=0)
+        self.assertIn("[deploy-removes-data]", self.command("switch", "shop", "--accept", code=4))
+        self.command("switch", "shop", "--accept")
+        self.expect()
+
+    @needs_test_build
+    def test_a_switch_fails_for_a_broken_file_and_repeats_an_abandoned_build(self):
+        self.start(fail="carry_stage=eio@3", file=self.shop.code(self.tag))
+        self.feed(30)
+        self.expect()
+        self.one.file("shop.lua", "job 'shop' {")
+        self.command("switch", "shop", code=1)
+        self.edit_file(least=30)
+        self.assertIn("the old code keeps running", self.command("reload", "shop", code=1))
+        self.until("the status says so", lambda: "abandoned" in self.problems())
+        self.assertIn("deployed", self.command("switch", "shop"))
+        self.expect()
+
+    def test_a_switch_follows_a_file_that_gains_and_loses_its_version(self):
+        def save(version):
+            self.one.file("shop.lua", self.shop.code(self.tag).replace(
+                "edition = 5", f"edition = 5, version = {version}"))
+
+        self.begin_with_file()
+        save(1)
+        self.assertIn("already running", self.command("switch", "shop", code=1))
+        save(7)
+        self.command("switch", "shop")
+        self.assertEqual(self.versions()["runs"], 7)
+        self.edit_file(least=10)
+        self.command("switch", "shop")
+        self.assertEqual(self.versions()["runs"], 8)
+        self.expect()
+
     def test_a_rollback_outlasts_the_file(self):
         self.begin_with_file()
         self.edit_file(least=30)
