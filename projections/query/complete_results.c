@@ -61,7 +61,9 @@ int complete_results_check(const struct query_scratch *s, const struct plan_quer
     if (rc == 0 && warnings != NULL && q->merge == NULL && !result.analysis.has_unique_order)
         warn_at(CODE("page-not-unique"), warnings, s->plan->file, q->line,
                 "query %s: the keys of its tables do not prove that page = \"%s\" is unique, and a "
-                "page that ends between two equal rows fails: add the columns of a key",
+                "page that ends between two equal rows fails: add each table's primary key, or the "
+                "columns of `group by`. If it is unique already, as may be in a union, end this "
+                "line with `-- leat: allow page-not-unique`",
                 q->name, q->page);
     return rc;
 }

@@ -509,7 +509,7 @@ static const char *describe_rereads(const struct partitioning *w)
         w->planner->arena, "%s() reads its whole partition again for each change. %s", cause->op,
         planner_is_ranking(cause)
             ? "Use one ranking, ordered by columns, and limit it with <= N in an outer select"
-            : "Compute it in the query, or partition by a period too");
+            : "Compute it in the query");
 }
 
 void planner_partition(struct planner *p, struct sql_select *s, struct sql_core *c, int64_t top)

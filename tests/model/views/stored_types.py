@@ -126,6 +126,27 @@ class Types(unittest.TestCase):
             out = self.check(f'query "q" {{ sql = "select x from t {rest}" }}')
             self.assertEqual("[query-full-scan]" in out, is_advised, rest)
 
+    def test_an_index_is_advised_only_if_it_avoids_the_scan(self):
+        for condition, helps in (
+            ("x = :n", True),
+            ("x = :n or id = 'a'", True),
+            ("x = 1 or :n = 1", False),
+            ("id = 'a' or :n = 1", False),
+            ("x + 1 = :n", False),
+            ("x <> :n", False),
+        ):
+            out = " ".join(self.check(f'''query "q" {{ params = {{ n = "integer" }},
+                sql = "select * from t where {condition}" }}''').split())
+            self.assertIn("filters by would help" if helps else "would not help", out, condition)
+
+    def test_no_advice_is_given_that_has_been_followed_already(self):
+        union = 'query "q" { sql = "select id from t union all select id from t", page = "id" }'
+        self.assertIn("allow page-not-unique", " ".join(self.check(union).split()))
+        self.assertNotIn("page-not-unique", self.check(union + " -- leat: allow page-not-unique"))
+        out = self.check('''stored("v",
+            "select id, sum(x) over (partition by date(at) order by id) as s from t")''')
+        self.assertIn("Compute it in the query. If those rows stay few", " ".join(out.split()))
+
 
 if __name__ == "__main__":
     main()
