@@ -112,6 +112,35 @@ void sql_check_modifier(struct typer *t, struct sql_item *x)
                   "of day' (month, year) or 'weekday 1'");
 }
 
+// Tests whether a computed modifier has a string literal that cannot be part of a zone's name.
+static bool has_part_of_modifier(struct typer *t, const struct sql_item *x)
+{
+    for (size_t i = x->from; i < x->to && i < t->n; i++) {
+        const char *s =
+            t->tokens[i].t.kind == SQL_STRING ? sql_name(t->tokens[i].t, t->arena) : NULL;
+
+        if (s != NULL && (strchr(s, ' ') != NULL || strchr("+-%", s[0]) != NULL)) // or it is empty
+            return true;
+    }
+    return false;
+}
+
+// A time zone must be known from the statement, because a local date is converted back with it.
+static void reject_computed_zone(struct typer *t, const struct sql_item *x)
+{
+    struct bytes text = typer_text(t, x);
+
+    if (has_part_of_modifier(t, x))
+        return;
+    t->rules |= RULE_BIT(RULE_COMPUTED_MODIFIERS);
+    if (typer_follows(t, RULE_COMPUTED_MODIFIERS))
+        typer_reject(t,
+                     "the time zone of a date function must be a literal or a parameter, and not "
+                     "%.*s. Compute the local time in a Lua function. If it is a modifier such as "
+                     "'+1 day', write '' || %.*s",
+                     BYTES_FMT(text), BYTES_FMT(text));
+}
+
 void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
 {
     bool is_literal = x->constant && x->to == x->from + 1; // view_refusals.c checks those
@@ -119,6 +148,8 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
     if (is_literal || !(sql_is_string(x) || x->kind == KIND_ANY) ||
         x->date_format != DATE_FORMAT_OTHER)
         return;
+    if (is_modifier)
+        reject_computed_zone(t, x);
     if (t->stored) {
         t->rules |= RULE_BIT(RULE_CLOCKLESS_VIEWS);
         if (typer_follows(t, RULE_CLOCKLESS_VIEWS))

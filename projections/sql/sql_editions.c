@@ -9,6 +9,8 @@
 
 struct search {
     struct sql_request request;
+    struct ddl *ddl;
+    int edition; // the job's
     uint64_t rules;
     int line;
 };
@@ -21,7 +23,13 @@ static void visit(struct search *s, const char *sql, int line)
     if (sql == NULL || (s->line != 0 && s->line <= line))
         return;
     s->request.sql = bytes_str(sql);
-    if (sql_types(&s->request, &a, &typed, NULL) == 0 && (typed.rules & s->rules) != 0)
+    s->ddl->edition = EDITION_NEWEST;
+    int rc = sql_types(&s->request, &a, &typed, NULL);
+    if (rc != 0) { // a rule may reject the statement
+        s->ddl->edition = s->edition;
+        rc = sql_types(&s->request, &a, &typed, NULL);
+    }
+    if (rc == 0 && (typed.rules & s->rules) != 0)
         s->line = line;
     arena_deinit(&a);
 }
@@ -50,12 +58,11 @@ int sql_editions_line(const struct plan *p, uint64_t rules)
     bool has_sql = p->n_views + p->n_queries > 0;
     struct arena a = {0};
     struct ddl d;
-    struct search s = {.request.ddl = &d, .rules = rules};
+    struct search s = {.request.ddl = &d, .ddl = &d, .edition = p->edition, .rules = rules};
 
     for (int i = 0; i < p->n_tables; i++)
         has_sql |= p->tables[i].select != NULL;
     if (has_sql && jf_scratch(p, &a, &d, &s.request.db, &(struct err){0}) == 0) {
-        d.edition = EDITION_NEWEST;
         visit_all(&s, p, &a);
         db_close(s.request.db);
     }

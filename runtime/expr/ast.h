@@ -122,6 +122,7 @@ struct parser {
     struct expr_scope scope; // none of the scope's types is NULL here
     int n_bound;             // how many of the constants for ? have been used
     unsigned metas;          // a bit for each enum meta that the text has
+    const char *doubtful_time; // see expr_doubtful_time
     int depth;
     struct arena *arena;
     struct err *e;

@@ -58,6 +58,7 @@ struct expr {
     int n_paths;
     unsigned metas;      // as in struct parser
     bool compares_times; // see expr_compare_times
+    const char *doubtful_time;
 };
 
 // Compiles x->tree, and adds the paths that it reads to `plan` unless that is NULL.

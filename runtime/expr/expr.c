@@ -9,6 +9,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/expr/code.h"
 #include "runtime/expr/compared_fields.h"
+#include "runtime/expr/unclear_time.h"
 
 static void list_paths(struct expr *x, const struct node *n)
 {
@@ -77,6 +78,7 @@ static int compile(struct expr *x, const struct expr_binds *binds, const struct 
         return rc;
     x->tree = tree;
     x->metas = p.metas;
+    x->doubtful_time = p.doubtful_time;
     rc = code_make(x, scope->plan, e);
     if (rc == 0)
         describe(x);
@@ -86,7 +88,19 @@ static int compile(struct expr *x, const struct expr_binds *binds, const struct 
 int expr_compile(struct expr **out, struct bytes text, const struct expr_binds *binds,
                  struct fieldplan *plan, struct err *e)
 {
-    return expr_compile_typed(out, text, binds, &(struct expr_scope){.plan = plan}, e);
+    int rc = expr_compile_typed(out, text, binds, &(struct expr_scope){.plan = plan}, e);
+
+    if (rc != 0 || (*out)->doubtful_time == NULL)
+        return rc;
+    rc = err_set(e, LEAT_EINVAL, "%s", (*out)->doubtful_time);
+    expr_free(*out);
+    *out = NULL;
+    return rc;
+}
+
+const char *expr_doubtful_time(const struct expr *x)
+{
+    return x->doubtful_time;
 }
 
 int expr_compile_typed(struct expr **out, struct bytes text, const struct expr_binds *binds,

@@ -12,6 +12,7 @@
 // Their words are recognized only after an operand, so `in`, `is` and `null` remain field names.
 #include "runtime/expr/ast.h"
 
+#include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/err_tag.h"
 
@@ -357,6 +358,20 @@ static int find_zone(struct parser *p, struct node *n)
     return 0;
 }
 
+// Notes a constant for time() that would be refused as the time of a record. The function itself is
+// more lenient, since a field may really have a time in 1970.
+static void note_doubtful_time(struct parser *p, const struct node *n)
+{
+    const struct node *a = strcmp(n->fn->term.name, "time") == 0 ? n->args[0] : NULL;
+    int64_t ms;
+
+    if (a != NULL && a->kind == EXPR_CONST && a->value.type == VALUE_INT &&
+        datetime_of_number(a->value.i, DATETIME_NOWHERE, &ms) != NULL)
+        p->doubtful_time = arena_printf(
+            p->arena, "time(%lld) counts milliseconds since 1970: write a date, as in "
+            "time'2026-01-01'", (long long)a->value.i);
+}
+
 static int parse_call(struct parser *p, const struct token *name, struct node **out)
 {
     struct node **args = arena_alloc(p->arena, ARGS_MAX * sizeof(struct node *));
@@ -381,6 +396,7 @@ static int parse_call(struct parser *p, const struct token *name, struct node **
     n->fn = fn;
     node_args(p, n, args, count);
     *out = n;
+    note_doubtful_time(p, n);
     rc = find_zone(p, n);
     return rc != 0 ? rc : finish(p, n);
 }

@@ -1,11 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lets the caller of an expression or a Lua function learn that time() had to guess: a local time
-// is ambiguous or does not exist around a change of daylight saving time.
+// is ambiguous or does not exist around a change of daylight saving time, or a constant is
+// probably not meant as milliseconds.
 #ifndef LEAT_EXPR_UNCLEAR_TIME_H
 #define LEAT_EXPR_UNCLEAR_TIME_H
 
 #include <stdint.h>
+
+struct expr;
+
+// Returns a message if the expression has a call such as time(2026), or else NULL. expr_compile
+// refuses such a call, and expr_compile_typed leaves that to the job's edition.
+const char *expr_doubtful_time(const struct expr *x);
 
 struct unclear_time {
     bool is_found;

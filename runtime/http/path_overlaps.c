@@ -61,10 +61,37 @@ int path_overlaps_refuse(const struct http_server *s, const struct http_job *j,
     return 0;
 }
 
+// Tests whether a query with this path gets requests for the route, as dispatch_find decides it.
+static bool hides_route(const char *path, const struct http_route *r)
+{
+    struct route_match m;
+
+    return path != NULL && path[1] != ':' && !r->unversioned && strcmp(r->verb, "GET") == 0 &&
+           (path_compare(path, r->path) != PATH_DISJOINT || route_matches(r->path, path, &m));
+}
+
+void path_overlaps_warn_of_routes(const struct plan *p, const struct http_route *const *routes,
+                                  struct diagnostics *list)
+{
+    for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++) {
+        const struct http_route *const *r = routes;
+
+        while (*r != NULL && !hides_route(q->path, *r))
+            r++;
+        if (*r != NULL)
+            warn_at(CODE("paths-overlap"), list, p->file, q->line,
+                    "query %s hides the server's route GET %s, which leat's commands, the console "
+                    "or health checks may need: change the query's path",
+                    q->name, (*r)->path);
+    }
+}
+
 void path_overlaps_warn(const struct http_server *s, const struct http_job *j)
 {
     struct err e = {0};
 
+    if (j->plan != NULL && http_job_shard(j).index == 0)
+        path_overlaps_warn_of_routes(j->plan, s->config.routes, NULL);
     for (size_t i = 0; i < s->named.n_jobs; i++) {
         if (http_job_shard(j).index != 0 || http_job_shard(s->named.jobs[i]).index != 0)
             continue;

@@ -7,10 +7,16 @@
 
 #include "runtime/http/job_queries.h"
 
+struct diagnostics;
+struct http_route;
+
 // Fails with LEAT_EEXISTS if a path of `j` overlaps with one of another job than `old`.
 int path_overlaps_refuse(const struct http_server *s, const struct http_job *j,
                          const struct http_job *old, struct err *e) LEAT_CHECKED;
-// Logs a warning for each overlap between `j` and another job.
+// Warns of each query of `p` that hides one of `routes`. With a NULL `list`, it logs the warnings.
+void path_overlaps_warn_of_routes(const struct plan *p, const struct http_route *const *routes,
+                                  struct diagnostics *list);
+// Logs a warning for each overlap between `j` and another job or the server's routes.
 void path_overlaps_warn(const struct http_server *s, const struct http_job *j);
 
 #endif

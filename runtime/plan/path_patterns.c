@@ -11,11 +11,12 @@ enum path_relation path_compare(const char *a, const char *b)
         return PATH_DISJOINT;
     while (*a == '/' && *b == '/') {
         size_t n_a = strcspn(++a, "/"), n_b = strcspn(++b, "/");
+        bool is_fixed_a = *a != ':' && *a != '*', is_fixed_b = *b != ':' && *b != '*';
 
-        if (*a != ':' && *b != ':' && !bytes_eq(bytes_of(a, n_a), bytes_of(b, n_b)))
+        if (is_fixed_a && is_fixed_b && !bytes_eq(bytes_of(a, n_a), bytes_of(b, n_b)))
             return PATH_DISJOINT;
-        narrower = narrower || (*a != ':' && *b == ':');
-        wider = wider || (*a == ':' && *b != ':');
+        narrower = narrower || (is_fixed_a && !is_fixed_b);
+        wider = wider || (!is_fixed_a && is_fixed_b);
         a += n_a;
         b += n_b;
     }

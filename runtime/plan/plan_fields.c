@@ -10,6 +10,8 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/expr/compared_fields.h"
+#include "runtime/expr/unclear_time.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/conform.h"
 
@@ -71,6 +73,10 @@ static int compile_expr(void *arg, struct plan_expr *x)
         return 0;
     if (expr_compile_typed(&x->compiled, bytes_str(x->text), &binds, &scope, c->err) != 0)
         return plan_error(c->plan, c->node, x->line, c->err);
+    if (expr_doubtful_time(x->compiled) != NULL && plan_follows(c->plan, RULE_CONSTANT_TIMES)) {
+        (void)err_set(c->err, LEAT_EINVAL, "%s", expr_doubtful_time(x->compiled));
+        return plan_error(c->plan, c->node, x->line, c->err);
+    }
     if (plan_postgres_captures_times(c->plan))
         expr_compare_times(x->compiled);
     return plan_outbox_reads(c->plan, c->node, x, c->err);

@@ -17,6 +17,8 @@
 #include "runtime/jobs/rehearsal.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/http/command_paths.h"
+#include "runtime/api/routes.h"
+#include "runtime/http/path_overlaps.h"
 #include "runtime/http/route.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/lint/plan_lint_shard_outputs.h"
@@ -96,18 +98,20 @@ static void add_warnings(struct checked *c, const struct diagnostics *found)
 
 static int load(struct checked *c, struct script_options *o, struct err *e)
 {
-    struct diagnostics of_sql = {0};
+    struct diagnostics found = {0};
 
     o->file = c->file;
     int rc = script_load(&c->plan, o, e);
     if (rc != 0)
         return rc;
     add_warnings(c, &c->plan->warnings);
-    rc = jobfile_check(c->plan, &of_sql, e);
-    add_warnings(c, &of_sql);
-    diagnostics_deinit(&of_sql);
+    rc = jobfile_check(c->plan, &found, e);
     if (rc == 0)
         rc = check_paths(c->plan, e);
+    if (rc == 0)
+        path_overlaps_warn_of_routes(c->plan, api_v1.routes, &found);
+    add_warnings(c, &found);
+    diagnostics_deinit(&found);
     return rc == 0 ? rehearse(c->plan, e) : rc;
 }
 

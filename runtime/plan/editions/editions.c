@@ -4,20 +4,17 @@
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/expr/expr.h"
-#include "runtime/plan/access/plan_access.h"
+#include "runtime/expr/unclear_time.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
-#include "runtime/plan/path_patterns.h"
 #include "runtime/plan/plan_columns.h"
-#include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
-#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -409,6 +406,43 @@ static int line_of_required_default(const struct plan *p, enum language_rule rul
     return line;
 }
 
+static int line_if_doubtful(void *arg, struct plan_expr *x)
+{
+    (void)arg;
+    return x->compiled != NULL && expr_doubtful_time(x->compiled) != NULL ? x->line : 0;
+}
+
+static int line_of_constant_time(const struct plan *p, enum language_rule rule)
+{
+    int line = 0;
+
+    (void)rule;
+    for (int i = 0; i < p->n_nodes && line == 0; i++)
+        line = plan_node_exprs(&p->nodes[i], line_if_doubtful, NULL);
+    return line;
+}
+
+// Returns a query whose path begins like a route of the server, or NULL. route_check refuses the
+// other such paths in every edition.
+static const struct plan_query *query_on_server_path(const struct plan *p)
+{
+    static const char *const reserved[] = {"/v1", "/console", "/readyz"};
+
+    for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)
+        for (size_t i = 0; q->path != NULL && q->path[0] != 0 && i < ARRAY_LEN(reserved); i++)
+            if (bytes_eq_str(bytes_of(q->path, 1 + strcspn(q->path + 1, "/")), reserved[i]))
+                return q;
+    return NULL;
+}
+
+static int line_of_server_path(const struct plan *p, enum language_rule rule)
+{
+    const struct plan_query *q = query_on_server_path(p);
+
+    (void)rule;
+    return q != NULL ? q->line : 0;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -618,6 +652,18 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                                  "floats in JSON and arithmetic",
                                  "a view whose rows could differ is absent from the file", false,
                                  line_of_sql},
+    [RULE_CONSTANT_TIMES] = {"constant-times", 5,
+                             "a constant in time() that looks like a year, a month or seconds is "
+                             "read as milliseconds since 1970",
+                             "it is an error", true, line_of_constant_time},
+    [RULE_SERVER_PATHS] = {"server-paths", 5,
+                           "a query's path that begins with /v1, /console or /readyz hides the "
+                           "server's route with that path",
+                           "such a path is refused", false, line_of_server_path},
+    [RULE_COMPUTED_MODIFIERS] = {"computed-modifiers", 5,
+                                 "a computed modifier of a date function, as in date(at, zone), "
+                                 "fails at run time if it names a time zone",
+                                 "SQL in which it may name one is rejected", false, line_of_sql},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -664,87 +710,6 @@ int plan_rule_line(const struct plan *p, enum language_rule rule)
     return edition_rules[rule].affected_line(p, rule);
 }
 
-static bool declares_bytes(const struct type *t)
-{
-    for (size_t i = 0; t != NULL && i < t->n_fields; i++)
-        if (declares_bytes(t->fields[i].type))
-            return true;
-    return t != NULL && (t->kind == TYPE_BYTES || declares_bytes(t->element));
-}
-
-static bool has_new_setting(const struct plan_node *n)
-{
-    const struct plan_http *http = plan_node_http(n);
-    const struct postgres_target *append = plan_postgres_append(n);
-
-    if (append != NULL && (append->operation_column != NULL || append->key_column != NULL))
-        return true;
-    if (http != NULL)
-        return plan_http_has_encoding(http) || http->sends_delete ||
-               (http->path != NULL && strchr(http->path, '?') != NULL);
-    if (plan_node_entity(n) != NULL)
-        return plan_node_entity(n)->evolve == NULL; // level 1 requires it
-    return n->kind == NODE_SOURCE ? n->source.outbox.after == OUTBOX_BACKUP : plan_appends_ids(n);
-}
-
-// Level 1 rejects the settings `edition`, `page`, `rows` and `timeout`, after = "backup" and the
-// types `bytes` and `delivery_id`, and runs every job under the default edition.
-static bool needs_job_language_2(const struct plan *p)
-{
-    const struct plan_commands *commands = plan_commands(p);
-
-    for (int i = 0; commands != NULL && i < commands->n; i++)
-        if (declares_bytes(commands->items[i].params.type) ||
-            value_is_object(&commands->items[i].defaults))
-            return true;
-    for (int i = 0; i < p->n_tables; i++)
-        if (p->tables[i].n_key > 0 && p->tables[i].key[0].was_split)
-            return true;
-    for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)
-        if (q->page != NULL || q->all_rows || q->timeout_ms != 0)
-            return true;
-    for (int i = 0; i < p->n_nodes; i++)
-        if (has_new_setting(&p->nodes[i]))
-            return true;
-    return p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT ||
-           p->commit.delay_ms >= 0 || plan_paths_overlap(p) || plan_protobuf_reads_name(p) ||
-           plan_protobuf_has_similar_names(p);
-}
-
-static void require_level(int *level, bool applies, int needed)
-{
-    if (applies && needed > *level)
-        *level = needed;
-}
-
-int plan_feature_level(const struct plan *p)
-{
-    int level = FEATURE_LEVEL_FIRST;
-
-    require_level(&level, needs_job_language_2(p), LEVEL_OF(JOB_LANGUAGE));
-    require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
-    require_level(&level, p->is_automatic, LEVEL_OF(CODE_STAMP));
-    require_level(&level, plan_has_end_users(p), LEVEL_OF(END_USERS));
-    require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
-    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
-        require_level(&level, t->n_search > 0, LEVEL_OF(SEARCH_INDEX));
-        require_level(&level, t->select != NULL && plan_is_sharded(p), LEVEL_OF(SHARD_PARTS));
-    }
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        const struct plan_entity *entity = plan_node_entity(n);
-
-        require_level(&level, true, n->word->level);
-        require_level(&level, n->key_flow != NULL && n->key_flow->is_by_partition,
-                      LEVEL_OF(SHARD_PARTS));
-        if (entity == NULL)
-            continue;
-        require_level(&level, entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES),
-                      LEVEL_OF(EVENT_TYPES));
-        require_level(&level, entity->personal != NULL, LEVEL_OF(ERASURES));
-    }
-    return level;
-}
-
 int plan_pass_edition(struct plan *p, struct err *e)
 {
     if (p->edition == 0)
@@ -762,6 +727,12 @@ int plan_pass_edition(struct plan *p, struct err *e)
     if (p->errors.hold_constant_keys && p->errors.park != PARK_KEY)
         return plan_reject(p, p->line, e,
                            "errors: hold_constant_keys needs park = \"key\", or no `park`");
+    const struct plan_query *q = query_on_server_path(p);
+    if (q != NULL && plan_follows(p, RULE_SERVER_PATHS))
+        return plan_reject(p, q->line, e,
+                           "query %s: path \"%s\" is reserved for the server's own routes: begin "
+                           "it with another segment, such as /api",
+                           q->name, q->path);
     p->errors.park_all |= p->errors.park == PARK_KEY && plan_follows(p, RULE_SCHEMA_LOCKS);
     p->errors.limits_deliveries = p->errors.chooses_limit || !plan_follows(p, RULE_SINK_ERRORS);
     for (int i = 0; i < p->n_nodes; i++) {

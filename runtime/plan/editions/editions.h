@@ -147,6 +147,15 @@ enum language_rule {
     // Rule `whole-lists`: An example is `:by { "a", x = "b" }`, which earlier editions report as
     // `list-entry-ignored`.
     RULE_WHOLE_LISTS,
+    // Rule `constant-times`: Examples are `time(2026)` and `time(202603)`. Write
+    // `time'2026-01-01'` instead.
+    RULE_CONSTANT_TIMES,
+    // Rule `server-paths`: Without the rule, a query that hides a route is reported as
+    // `paths-overlap`.
+    RULE_SERVER_PATHS,
+    // Rule `computed-modifiers`: `days || ' days'` is accepted. For a column that has a whole
+    // modifier, write `'' || period`.
+    RULE_COMPUTED_MODIFIERS,
     EDITION_RULES
 };
 

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the most specific path wins, and that no job takes another's requests unnoticed."""
 
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -82,6 +83,26 @@ class Paths(unittest.TestCase):
         server = self.start(Server(), job("a", ["/x"]), job("b", ["/:id/a/q0.csv"], [QUERY]))
         self.assertIn("/:id/a", server.get("/r/a/q0.csv").body)
         self.assertNotIn("/:id/a", server.get("/q/a/q0.csv").body)
+
+    def test_no_query_hides_a_route_of_the_server_unnoticed(self):
+        """The rule is server-paths."""
+        def check(path, edition):
+            text = job("a", [path], [QUERY]).replace('"a"', f'"a" {{ edition = {edition} }}')
+            done = leat("check", server.file("checked.lua", text), code=None)
+            return "refused" if done.code else "[paths-overlap]" in done.out
+
+        server = self.start(Server(), job("a", ["/v1/jobs", "/v1/orders"], [QUERY]))
+        self.assertEqual(server.get("/v1/jobs").json["path"], "/v1/jobs")
+        self.assertEqual(re.findall(r"query (\w+) hides the server", server.trace()), ["q0"])
+        routes = [re.sub(r"\{\w+\}", "x", path)
+                  for path, verbs in server.get("/openapi.json").json["paths"].items()
+                  if "x-leat-scope" in verbs.get("get", {})]
+        self.assertIn("/v1/status", routes)
+        for path in *routes, "/console", "/console/a/b", "/v1/:id", "/v1/:id/x/versions":
+            self.assertEqual(check(path, 5), "refused", path)
+            self.assertIn(check(path, 4), ("refused", True), path)
+        for path, edition in ("/v1/orders", 4), ("/v2/status", 5), ("/consoles", 5), ("/:id", 5):
+            self.assertIs(check(path, edition), False, path)
 
     def test_ambiguous_paths_are_refused(self):
         server = self.start(

@@ -191,6 +191,9 @@ ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "strict-warnings": "tests/e2e/cli/strict_warnings.py",
              "timeout-status": "tests/e2e/api/timeouts.py",
              "typed-columns": "tests/e2e/jobs/typed_columns.py",
+             "computed-modifiers": "tests/e2e/upgrade/edition_rules.py",
+             "constant-times": "tests/e2e/upgrade/edition_rules.py",
+             "server-paths": "tests/e2e/api/path_precedence.py",
              "whole-lists": "tests/e2e/upgrade/edition_rules.py",
              "money-amounts": "tests/e2e/upgrade/stored_editions.py",
              "steady-expiry": "tests/e2e/jobs/commit_pacing.py",
@@ -269,6 +272,48 @@ class Rules(unittest.TestCase):
         run("test", by_a, "--edition", 4)
         run("check", job('from "in" :where(table.pack("a == ? or b == ?", 1, 2))' + out),
             "--edition", 5)
+
+    def test_a_constant_that_is_not_meant_as_milliseconds_is_refused(self):
+        """The rule is constant-times."""
+        def body(call):
+            return f'from "in" :set {{ at = "{call}" }} :to "out" from "u" :into(rows)'
+
+        for n in 2026, 202603, 260305, 1800000000:
+            text = job(body(f"time({n}, 'UTC') + 0"),
+                       f't:send("in", {{}}) t:expect("out", {{ {{ at = {n} }} }})')
+            run("test", text, "--edition", 4)
+            self.assertRegex(run("check", text, "--edition", 4, "--strict").err,
+                             r"(?s)job.lua:3: .*constant-times.*edition-harmful")
+            self.assertIn(f"job.lua:3: in set: time({n}) counts milliseconds",
+                          run("check", text, "--edition", 5, code=1).err)
+            self.assertIn("counts milliseconds", leat("expr", f"time({n})", code=2).err)
+        run("check", job('from "in" :where { "at > time(?)", 2026 } :to "out"'), "--edition", 5,
+            code=1)
+        for call in "time(0)", "time(20260305)", "time(1772704800000)", "iso(time'1970-01-03')":
+            run("check", job(body(call)), "--edition", 5)
+            self.assertNotIn("constant-times", noted_rules(job(body(call)), 4))
+
+    def test_a_computed_modifier_that_may_be_a_time_zone_is_rejected(self):
+        """The rule is computed-modifiers."""
+        table = """from "r" :into(rows)
+            from "in" :into(table "u" [[ id integer primary key, at time, z text, js json ]])"""
+        view = 'view "v" [[ select id, %s as d from u ]]'
+        for form in ('query "q" { sql = [[ select %s from u limit 1 ]] }', view,
+                     view + " { materialized = true }"):
+            for sql, is_rejected in (("date(at, z)", True),
+                                     ("strftime('%H', at, '+1 day', js ->> 'zone')", True),
+                                     ("datetime(at, coalesce(z, 'Europe/Oslo'))", True),
+                                     ("date(at, 'Europe/Oslo')", False),
+                                     ("date(at, id || ' days')", False),
+                                     ("date(at, iif(id > 1, '+1 day', '-1 day'))", False),
+                                     ("date(at, '' || z)", False)):
+                text = job(f"{table} {form % sql}")
+                with self.subTest(text):
+                    done = run("check", text, "--edition", 5, "--strict", code=None)
+                    self.assertEqual((done.code != 0, "time zone of a date" in done.out + done.err),
+                                     (is_rejected, is_rejected), done)
+                    self.assertEqual("computed-modifiers" in noted_rules(text, 4), is_rejected)
+                    run("check", text, "--edition", 4, "--strict")
 
     def test_string_arithmetic_is_an_error(self):
         body = """local one = "1" + 0
