@@ -434,7 +434,8 @@ class Files(Case):
         self.assertNotIn("deployed", self.command("switch", "shop"))
         self.expire()
         self.edit_file(minutes=0)
-        self.assertIn("[deploy-removes-data]", self.command("switch", "shop", "--accept", code=4))
+        # The first answer comes before its question, so it is refused.
+        self.assertIn("no longer has table", self.command("switch", "shop", "--accept", code=1))
         self.command("switch", "shop", "--accept")
         self.expect()
 
