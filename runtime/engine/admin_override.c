@@ -49,6 +49,17 @@ static int collect_offset(void *arg, const struct store_offset *o)
     return 0;
 }
 
+// Returns the watermark at which a new partition starts. A lower one would reopen closed windows.
+static int64_t source_watermark(const struct stored_offsets *s)
+{
+    int64_t w = INT64_MAX;
+
+    for (int32_t i = 0; i < s->n; i++)
+        if (s->was[i].next >= 0 && s->was[i].watermark < w)
+            w = s->was[i].watermark;
+    return w == INT64_MAX ? INT64_MIN : w;
+}
+
 struct bounds {
     int64_t start, stable;
     bool same; // the topic was not recreated, so the job's stored offsets are valid
@@ -193,7 +204,7 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
                                .partition = partition,
                                .next = -1,
                                .epoch = -1,
-                               .watermark = INT64_MIN,
+                               .watermark = source_watermark(&p->stored_offsets),
                                .last_time = INT64_MIN};
     struct bounds b;
     int64_t next;

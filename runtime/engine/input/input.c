@@ -67,7 +67,7 @@ bool inputs_are_sound(const struct inputs *in)
 
 // --- making ---
 
-static bool order_matters(const struct plan *p)
+bool inputs_stop_at_new_partition(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].writes_rows || p->nodes[i].kind == NODE_AGGREGATE)
@@ -77,7 +77,8 @@ static bool order_matters(const struct plan *p)
 
 void inputs_init(struct inputs *in, const struct plan *p, struct source *src, struct store *s)
 {
-    *in = (struct inputs){.plan = p, .source = src, .store = s, .keyed = order_matters(p)};
+    *in = (struct inputs){
+        .plan = p, .source = src, .store = s, .keyed = inputs_stop_at_new_partition(p)};
     inputs_limit(in, FETCH_ALL_BYTES, true);
     in->sources = heap_zalloc((size_t)p->n_nodes * sizeof *in->sources);
     for (int i = 0; i < p->n_nodes; i++) {
@@ -189,6 +190,7 @@ static void part_add(struct inputs *in, int source, int32_t partition)
                             .rank = order << 16 | (uint32_t)partition,
                             .log = log,
                             .compacted = {.topic = s->plan->topic, .partition = partition},
+                            .stored = s->wm.parts[slot],
                             .next = -1,
                             .committed = -1,
                             .before.committed = -1,
@@ -335,10 +337,10 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         return p->log->ops->remote == NULL ? check_end(in, p, stable, e) : 0;
     }
     if (known && in->keyed && !in->may_grow)
-        return err_set(e, LEAT_ESTOPPED,
-                       "input %s/%d: the partition is new; records of one key may now be in two "
-                       "partitions. To read them all from the start, %s",
-                       s->topic, p->partition, recompute_advice(in->plan));
+        return ask(in, s->topic, p->partition,
+                   "the partition is new, so a key's records may be in two partitions and be read "
+                   "out of order",
+                   e);
     if (in->primary != NULL) { // in shadow mode, "latest" is the offset of the primary
         int64_t limit =
             shadow_limit(in->primary, s->topic, &in->sources[p->source].topic, p->partition);

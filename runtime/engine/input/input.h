@@ -154,6 +154,8 @@ struct inputs {
     int64_t ticket;           // see input_reported.ticketed
 };
 
+// Tests whether the job stops when one of its inputs gets another partition.
+bool inputs_stop_at_new_partition(const struct plan *p);
 void inputs_init(struct inputs *in, const struct plan *p, struct source *src, struct store *s);
 void inputs_deinit(struct inputs *in);
 // Finds topics and where each partition stands. LEAT_ENOTFOUND: a topic is missing (try again);
