@@ -8,6 +8,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/base/limits.h"
 #include "runtime/client/kafka/client.h"
+#include "runtime/engine/input/input.h"
 #include "runtime/record/json_put.h"
 #include "runtime/wire/messages.h"
 
@@ -128,13 +129,13 @@ static void consumers_deinit(struct topic_consumers *a)
     describe_groups_free(a->groups);
 }
 
+// Writes a reader's fields as a JSON object, which the caller closes.
 static void put_reader(struct broker_call *d, const char *kind, struct bytes name, struct lag lag)
 {
     json_put_open(d->out, NULL, '{');
     json_put_text(d->out, "kind", kind);
     json_put_bytes(d->out, "name", name);
     lag_put(lag, d->out);
-    json_put_close(d->out, '}');
 }
 
 static void put_job(struct broker_call *d, const struct topic_consumers *a, size_t job,
@@ -160,6 +161,9 @@ static void put_job(struct broker_call *d, const struct topic_consumers *a, size
         lag_add(&lag, &p);
     }
     put_reader(d, "job", bytes_str(hosted_job_name(a->jobs[job])), lag);
+    json_put_bool(d->out, "stops_at_new_partition",
+                  inputs_stop_at_new_partition(a->jobs[job]->plan));
+    json_put_close(d->out, '}');
 }
 
 static void put_group(struct broker_call *d, const struct group_reader *r)
@@ -171,6 +175,7 @@ static void put_group(struct broker_call *d, const struct group_reader *r)
     for (const struct describe_offset *o = r->first; o < r->end; o++)
         lag_add_offset(&lag, d->broker, o);
     put_reader(d, "group", r->id, lag);
+    json_put_close(d->out, '}');
 }
 
 // --- reading ---

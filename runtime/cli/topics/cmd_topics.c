@@ -325,6 +325,27 @@ static bool compacts_and_deletes(struct kafka_client *c, const char *name, struc
            policy_has(all, n, "compact") && policy_has(all, n, "delete");
 }
 
+// Appends "job a and job b" for the readers that would stop at `partitions`, if that is known.
+static void append_stopping_jobs(const struct args *a, const char *name, int64_t partitions,
+                                 struct buf *out)
+{
+    struct value readers;
+    struct api_client q;
+    bool grows = ask_readers(&q, a, name, true, &readers, &(struct err){0}) == 0 &&
+                 json_get_int(&q.root, "partitions", 0, &q.arena) < partitions;
+    struct value_array all = json_rows_of(readers, &q.arena);
+
+    for (size_t i = 0; grows && i < all.n; i++)
+        if (json_get_flag(&all.items[i], "stops_at_new_partition", &q.arena))
+            buf_printf(out, "%sjob %s", out->n > 0 ? " and " : "",
+                       api_client_text(&q, &all.items[i], "name"));
+    api_client_close(&q);
+}
+
+#define STOPS_JOBS                                                                                 \
+    "stops %s, since a key's records may then be in two partitions. `leat status` shows how to "   \
+    "continue"
+
 static int grow(struct args *a, struct kafka_client *c, const char *name, struct err *e)
 {
     int64_t partitions = 0;
@@ -334,7 +355,20 @@ static int grow(struct args *a, struct kafka_client *c, const char *name, struct
         rc =
             err_set(e, LEAT_EUSAGE,
                     "set needs --retention TIME, --compact, --config NAME=VALUE or --partitions N");
-    return rc != 0 ? rc : change_result(kafka_grow_topic(c, name, (int32_t)partitions, e), e);
+    if (rc != 0)
+        return rc;
+    struct buf jobs = BUF_EMPTY;
+    bool asks = output_is_interactive() && !args_has(a, "--yes");
+
+    append_stopping_jobs(a, name, partitions, &jobs);
+    if (jobs.n > 0 && asks)
+        rc = output_confirm(a, e, STOPS_JOBS, buf_cstr(&jobs));
+    if (rc == 0)
+        rc = change_result(kafka_grow_topic(c, name, (int32_t)partitions, e), e);
+    if (rc == 0 && jobs.n > 0 && !asks)
+        terminal_warning(CODE("job-stopped"), "this " STOPS_JOBS, buf_cstr(&jobs));
+    buf_deinit(&jobs);
+    return rc;
 }
 
 // Reports what happened to a topic, and its number of partitions unless that is 0.
@@ -551,8 +585,9 @@ const struct command command_topics = {
         "for the two listings. Every verb except readers works on any Kafka cluster.\n\n"
         "Without --partitions, a new topic has one partition, regardless of the broker's "
         "num.partitions. set adds partitions only if the same command changes no setting, and "
-        "moves no records. set --compact leaves a topic unchanged that is already both compacted "
-        "and deleted by age.",
+        "moves no records. A job with aggregates or tables stops at a new partition: set names "
+        "such jobs of the embedded broker, and at a terminal asks first. set --compact leaves a "
+        "topic unchanged that is already both compacted and deleted by age.",
     .examples = "  leat topics\n"
                 "  leat topics telemetry\n"
                 "  leat topics create telemetry --partitions 6 --retention 30d\n"

@@ -92,6 +92,8 @@ const settings = (page, path) => (t) => {
         title: "Add partitions", verb: "Add", name: t.topic,
         body: ({ n = t.partitions + 1 }) => [
             h("p", "Partitions cannot be removed, and keys may map to different partitions."),
+            t.readers.filter((r) => r.stops_at_new_partition).map((r) =>
+                h("p", `Job ${r.name} will stop until you resume or recompute it.`)),
             field("Total partitions", "n", { type: "number", value: t.partitions + 1 }),
             command("topics", "set", t.topic, "--partitions", n)],
         run: ({ n }) => change("PATCH", path, { partitions: +n }),
