@@ -20,6 +20,7 @@
 #include "runtime/engine/entities/result_recovery.h"
 #include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/restore/lost_database.h"
+#include "runtime/engine/restore/restore_decision.h"
 #include "runtime/engine/deploy/shadow_job_version.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/command_caller.h"
@@ -561,7 +562,7 @@ static int restore(struct job *j, struct input_part *p, struct err *e)
     struct source_partition *log = x->commands->log;
     int64_t offset = recovery_command_offset(&p->event, x->decider->commands_id), start, end;
 
-    if (offset >= 0 && !x->has_warned)
+    if (offset >= 0 && !x->has_warned && !restore_decision_covers_outputs(j))
         warn_job(CODE("database-recomputed"), j->plan->job,
                  "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
                  "Commands between them that were rejected, parked, or accepted without events are "

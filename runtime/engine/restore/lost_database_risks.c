@@ -10,6 +10,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/engine/job_outputs.h"
 #include "runtime/engine/restore/divergence.h"
+#include "runtime/engine/restore/restore_decision.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_shard.h"
@@ -273,12 +274,13 @@ int lost_database_check(struct job *j, struct err *e)
         job_outputs_release(j);
         return stop_with_risks(j, &risks, e);
     }
-    warn_job(CODE("database-recomputed"), plan_instance(j->plan),
-             "the job database was lost, and is recomputed without publishing again%s%s%s. To "
-             "publish everything again, stop the server, and delete the job from both jobs/ and "
-             "published/ in the data directory",
-             risks.n > 0 ? ", but " : "", buf_cstr(&risks),
-             plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
+    if (!restore_decision_covers_outputs(j) || plan_has_sinks(j->plan))
+        warn_job(CODE("database-recomputed"), plan_instance(j->plan),
+                 "the job database was lost, and is recomputed without publishing again%s%s%s. To "
+                 "publish everything again, stop the server, and delete the job from both jobs/ "
+                 "and published/ in the data directory",
+                 risks.n > 0 ? ", but " : "", buf_cstr(&risks),
+                 plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
     warn_of_partitions(j);
     j->lost->has_logged = true;
     buf_deinit(&risks);

@@ -87,6 +87,11 @@ int restore_decision_load(struct job *j, struct err *e)
     return read_flags(j->store, &j->restore.flags, e);
 }
 
+bool restore_decision_covers_outputs(const struct job *j)
+{
+    return (j->restore.flags & (RESTORE_ACCEPTED | RESTORE_NOT_OUTPUTS)) == RESTORE_ACCEPTED;
+}
+
 // --- resolving stops ---
 
 static struct decision override(enum ruling_kind kind, const char *topic, const char *reason)
@@ -114,8 +119,7 @@ static int resolve_outputs(struct job *j, struct err *e)
     struct decision d = override(matches ? RULING_MATCH : RULING_ACCEPT, RULING_ALL_OUTPUTS,
                                  "the job database is older than its outputs");
 
-    ASSERT((j->restore.flags & (RESTORE_ACCEPTED | RESTORE_NOT_OUTPUTS)) == RESTORE_ACCEPTED &&
-           !j->restore.has_resolved_outputs); // invariant 9
+    ASSERT(restore_decision_covers_outputs(j) && !j->restore.has_resolved_outputs); // invariant 9
     j->restore.has_resolved_outputs = true;
     trace_job(TRACE_INFO, plan_instance(j->plan), "as decided, its published records are %s",
               matches ? "matched" : "published again");

@@ -45,6 +45,9 @@ int restore_decision_is_stored(struct store *s, struct err *e) LEAT_CHECKED;
 // --- for the job ---
 
 int restore_decision_load(struct job *j, struct err *e) LEAT_CHECKED;
+// Tests whether the user has accepted the survey's step for the outputs, which also lists what
+// happens to commands. The job does not warn of that again.
+bool restore_decision_covers_outputs(const struct job *j);
 // Issues the override for an error that would stop the job. Returns whether the job can continue.
 // If only the decision is missing, it adds that advice to the error.
 bool restore_decision_resolve(struct job *j, struct err *why);

@@ -207,6 +207,8 @@ static void survey_outputs(struct walk *w)
 }
 
 // The rounds of deadlines since the backup are lost, so their races with records are run again.
+// Nothing proves that there were none: the published position misses a round without outputs, and
+// the replaced database may lack its last commits.
 static void survey_deadlines(struct walk *w)
 {
     bool leaves_no_trace = (w->job.flags & RESTORE_WITH_TOPICS) && w->s->steps.n == 0;
@@ -216,7 +218,7 @@ static void survey_deadlines(struct walk *w)
     add_step(w, &(struct step){
                     .on = "deadlines",
                     .effect = EFFECT_MAY_CHANGE,
-                    .message = "Deadlines that have fired since the backup may fire at another "
+                    .message = "If deadlines have fired since the backup, they may fire at another "
                                "place among the records, or not at all. Tables and results can "
                                "then change, and contradict what was already published or sent"});
 }

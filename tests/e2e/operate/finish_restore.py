@@ -329,6 +329,7 @@ class OtherCauses(Service):
         self.write(LATER)
         self.assertEqual({name: len(see()) for name, see in self.observers().items()},
                          {"copy": 12, "books plain": 20, "books with_ids": 12, "books seen": 12})
+        self.assertNotIn("copy: the job database was lost", self.server.trace())
 
     def test_a_job_that_stops_before_its_sinks_start(self) -> None:
         code = files(["books"])["books.lua"] + ' s:to "books.out"'
@@ -406,12 +407,14 @@ class Deadlines(unittest.TestCase):
         self.assertIn(("j", "deadlines", "may-change"), effects(self.restore(TIMEOUTS, *ACCEPT)))
         self.server.start()
         self.expect_end_without_warning()
+        self.assertNotIn("[database-recomputed]", self.server.trace())  # the list has said it
 
     def test_the_same_with_a_manual_match(self) -> None:
         self.restore(TIMEOUTS)
         self.server.start().wait_job("j", lambda j: j["reason"] == "database-older")
         self.command("outbox", "match", "j", "--reason", "a test")
         self.expect_end_without_warning()
+        self.assertIn("[database-recomputed]", self.server.trace())
 
     def test_other_records_are_waited_for_and_named(self) -> None:
         text = TIMEOUTS + 'due :to "out"'
