@@ -174,7 +174,9 @@ static void aggregate_lint(struct plan *p, const struct plan_node *n)
     if (!has_window(n) && n->aggregate.ttl_ms < 0 && !n->on_changelog)
         plan_warn(p, CODE("state-without-ttl"), n->line,
                   "in aggregate: without a window its state grows with the number of keys; a ttl "
-                  "expires inactive keys: :aggregate({...}, {ttl = \"30d\"})");
+                  "deletes inactive keys with their result rows: :aggregate({...}, {ttl = "
+                  "\"30d\"}). To keep all rows, end this line with `-- leat: allow "
+                  "state-without-ttl`");
     lint_key_columns(p, n);
     window_lint(p, n);
 }

@@ -148,8 +148,9 @@ class Check(unittest.TestCase):
             f.write('job "c" {}\nfrom "a" :by "k" :aggregate { n = count() } :into "counts"\n')
             f.flush()
             warning = f"{f.name}:2: in aggregate: without a window its state grows with the " \
-                      "number of keys; a ttl expires inactive keys: " \
-                      ":aggregate({...}, {ttl = \"30d\"})"
+                      "number of keys; a ttl deletes inactive keys with their result rows: " \
+                      ":aggregate({...}, {ttl = \"30d\"}). To keep all rows, end this line " \
+                      "with `-- leat: allow state-without-ttl`"
             out = leat("check", f.name).out
             self.assertIn(f"warning: {warning} [state-without-ttl]\n", out)
             self.assertIn("ok, 1 warning\n", out)

@@ -21,7 +21,8 @@ static void growing_state(void **state)
     static const struct lint list[] = {
         {JOB "from 'a' :by 'k' :aggregate { n = count() } :into 'c'",
          "j:2: in aggregate: without a window its state grows with the number of keys; a ttl "
-         "expires inactive keys: :aggregate({...}, {ttl = \"30d\"})\n"},
+         "deletes inactive keys with their result rows: :aggregate({...}, {ttl = \"30d\"}). To "
+         "keep all rows, end this line with `-- leat: allow state-without-ttl`\n"},
         {JOB "from 'a' :by 'k' :window { size = '1m' } :aggregate { n = count() } :into 'c'", ""},
         {JOB "from 'a' :by 'k' :aggregate({ n = count() }, { ttl = '1d' }) :into 'c'", ""},
     };
