@@ -93,7 +93,7 @@ static void note_build(struct following *f, struct api_client *q, struct value b
         add_questions(f, q, api_client_array(q, &build, "diagnostics"));
         note(f, OUTCOME_QUESTION, "", sentence);
     } else if (is_abandoned || strcmp(state, "stopped") == 0) {
-        note(f, OUTCOME_FAILED, "not deployed, and the old code keeps running: ", sentence);
+        note(f, OUTCOME_FAILED, "not deployed, and the job keeps its old code: ", sentence);
     } else {
         note(f, OUTCOME_BUILDING, "", sentence);
     }
@@ -242,7 +242,7 @@ static void print_text(struct following *f, const char *done)
         terminal_printf(stdout, "%s: not %s yet, and %s:\n", f->job, done,
                         q->args->command == &command_rollback
                             ? "nothing has changed. \"The new code\" is the one to go back to"
-                            : "the old code keeps running");
+                            : "the job keeps its old code");
         print_questions(f, "");
         terminal_printf(stdout, "To go ahead all the same, repeat the command with --accept.\n");
     } else if (f->outcome == OUTCOME_LIVE && json_get_flag(&decision, "keeps_code", &q->arena)) {

@@ -84,7 +84,7 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
         [VERIFY_DATADIR_VIEW] = {"wrong view",
                                  "Give the job a new version with rebuild = { carry = true }, "
                                  "which keeps its tables and recomputes its views. If the server "
-                                 "numbers its versions, run leat deploy --recompute."},
+                                 "numbers its versions, run leat deploy FILE --recompute."},
         [VERIFY_DATADIR_SEARCH] = {"wrong search index",
                                    "Deploy the job without that `search` and the queries that use "
                                    "it, and then with them, which builds the index again."},

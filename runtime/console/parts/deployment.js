@@ -45,7 +45,7 @@ function held(page, { rebuild, shards = 1 }, fileAsks) {
         for (let shard = 0; shard < shards; shard++)
             await change("POST", url(page.api + "/switch", { shard }), { accept: true });
     }
-    return [h("p", "The new code is ready, and waits for your answer. The old code keeps running."),
+    return [h("p", "The new code is ready, and waits for your answer. The job keeps its old code."),
         questionList(questions),
         fileAsks ? h("p.dim", "The saved file has other code, with a question of its own.")
             : [acceptButton(page, questions, run), command("switch", page.job, "--accept")]];
@@ -91,7 +91,7 @@ export function deployment(page, versions, fileAsks) {
         r && progress(page, versions, fileAsks),
         versions.abandoned && abandoned(versions.abandoned),
         r ? r.order === "switch" && rollbackButton(page, "Abandon the build",
-            "The old code keeps running.")
+            "The job keeps its old code.")
             : versions.can_roll_back && [h("p.dim", "The last deployment can be undone."),
                 rollbackButton(page, "Roll back",
                     "The earlier code runs again. Published records are not withdrawn.")]);

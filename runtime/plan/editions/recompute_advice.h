@@ -7,7 +7,13 @@
 
 struct plan;
 
-// Returns an imperative clause in lower case, as in "to rebuild them, %s".
-const char *recompute_advice(const struct plan *p);
+struct recompute_advice {
+    char text[200];
+};
+
+struct recompute_advice recompute_advice_of(const struct plan *p);
+// Returns an imperative clause in lower case, as in "to rebuild them, %s". The string is valid
+// until the end of the statement.
+#define recompute_advice(plan) (recompute_advice_of(plan).text)
 
 #endif

@@ -186,7 +186,7 @@ class Commands(Case):
     def test_a_build_that_stops_is_abandoned(self):
         self.start(fail="carry_stage=eio@3")
         self.begin()
-        self.assertIn("the old code keeps running", self.deploy(least=30, code=1))
+        self.assertIn("the job keeps its old code", self.deploy(least=30, code=1))
         self.until("the status says so", lambda: "abandoned" in self.problems())
         self.feed()
         self.expect()

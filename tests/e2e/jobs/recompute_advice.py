@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A message that advises computing a job again names the way that works for that kind of job."""
+import re
+import shlex
 import sys
 import unittest
 from pathlib import Path
@@ -16,9 +18,9 @@ query "n" { sql = "select n from counts" }
 
 class Advice(unittest.TestCase):
     def stop_at_a_gap(self, settings):
-        """Returns the server, the job's file, and the reason why the job has stopped."""
+        """Returns the server, and the reason why the job has stopped."""
         server = Server("--topic", "in=1")
-        file = server.file("j.lua", JOB % settings)
+        file = server.file("my job.lua", JOB % settings)
         server.args.append(file)
         self.enterContext(server)
         server.produce("in", {"k": "a"})
@@ -28,17 +30,18 @@ class Advice(unittest.TestCase):
         with server.connect() as c:
             self.assertEqual(c.delete_records("in", 0, 2), 0)
         leat("reload", "j", "--data", server.data, code=None)
-        return server, file, server.wait_job("j", lambda j: j["state"] == "stopped")["why"]
+        return server, server.wait_job("j", lambda j: j["state"] == "stopped")["why"]
 
     def test_a_job_with_automatic_versions_is_recomputed_as_advised(self):
-        server, file, why = self.stop_at_a_gap("edition = 5")
-        self.assertIn("run `leat deploy --recompute`", why)
+        server, why = self.stop_at_a_gap("edition = 5")
+        command = shlex.split(re.findall("run `leat (deploy .*)`", why)[0])
         self.assertNotIn("version", why)
-        leat("deploy", file, "--recompute", "--accept", "--data", server.data)
+        self.assertNotIn("running", leat(*command, "--data", server.data, code=4).out)
+        leat(*command, "--accept", "--data", server.data)
         until("the remaining records are counted", lambda: server.get("/q/j/n").json == [{"n": 3}])
 
     def test_a_numbered_job_is_told_to_raise_its_version(self):
-        _, _, why = self.stop_at_a_gap("edition = 5, version = 1")
+        _, why = self.stop_at_a_gap("edition = 5, version = 1")
         self.assertIn("raise the job's version", why)
         self.assertNotIn("--recompute", why)
 
