@@ -260,16 +260,11 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
         trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
         return 0;
     }
-    for (int i = 0; i < v->n_tables && !is_same_history(verdict); i++)
-        if (v->tables[i].table.plan->outbox.after == OUTBOX_BACKUP) {
-            why = arena_printf(&v->scratch, "%s; the rows that await a backup will repeat", why);
-            break;
-        }
     // Record that the server was restored from a backup. Later WAL growth would hide the restore.
     int rc = verdict == PG_WENT_BACK ? pg_session_abort(v, NULL, NOTE_WENT_BACK, "yes", e) : 0;
     if (rc != 0)
         return rc;
-    rc = pg_session_stop(v, NULL, why, e);
+    rc = pg_session_stop(v, NULL, is_same_history(verdict), why, e);
     if (verdict == PG_RESTORED || verdict == PG_SLOT_AHEAD || verdict == PG_SLOT_UNCLAIMED)
         e->tag = ERR_TAG_INPUT_AHEAD;
     return rc;
@@ -402,7 +397,7 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
         return rc;
     why = arena_printf(&v->scratch, "%s %s", t->table.name, why);
     if (!v->resumed && !t->table.kind->keyed)
-        return pg_session_stop(v, t, why, e);
+        return pg_session_stop(v, t, true, why, e);
     trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL: %s; it is read again", why);
     return mark_unread(v, t, e);
 }

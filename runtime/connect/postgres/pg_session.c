@@ -183,18 +183,29 @@ int pg_session_abort(struct pg_session *v, struct pg_session_table *t, int note,
     return rc == 0 ? spool_commit(v->spool, e) : rc;
 }
 
-int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, const char *why,
-                    struct err *e)
+// Tests whether another table has taken the name, such as one that was loaded from a dump.
+static bool is_recreated(struct pg_session_table *t)
+{
+    struct buf *membership = &t->notes[TABLE_MEMBERSHIP];
+
+    return membership->n > 0 && strtoul(buf_cstr(membership), NULL, 10) != t->table.oid;
+}
+
+int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, bool same_history,
+                    const char *why, struct err *e)
 {
     bool repeats = false, has_rows = false, has_events = false, has_messages = false;
+    bool may_be_restored = false;
 
-    for (const struct pg_session_table *x = v->tables; x < v->tables + v->n_tables; x++) {
+    for (struct pg_session_table *x = v->tables; x < v->tables + v->n_tables; x++) {
         has_messages = has_messages || ((t == NULL || x == t) && pg_is_messages(&x->table));
         if ((t != NULL && x != t) || pg_is_messages(&x->table))
             continue;
         has_rows = true;
         has_events = has_events || !x->table.kind->keyed;
         repeats = repeats || (!x->table.kind->keyed && x->table.plan->outbox.after == OUTBOX_KEEP);
+        may_be_restored = may_be_restored ||
+                          (pg_outbox_is_cleaned(&x->table) && (!same_history || is_recreated(x)));
     }
     if (!has_rows)
         return err_set(e, LEAT_ESTOPPED,
@@ -210,7 +221,8 @@ int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, cons
         t != NULL || v->n_tables == 1 ? "the table has" : "the tables have",
         repeats
             ? ", including those that were read before; with --from latest, only with later ones"
-            : "",
+        : may_be_restored ? ", and repeats those of them that were read before"
+                          : "",
         has_events ? "; unread events whose rows are gone are lost" : "",
         has_messages ? "; missed messages cannot be read again" : "");
 }

@@ -178,8 +178,9 @@ bool pg_session_is_confirmed(const struct pg_session *v);
 int pg_session_abort(struct pg_session *v, struct pg_session_table *t, int note, const char *text,
                      struct err *e) LEAT_CHECKED;
 // Returns LEAT_ESTOPPED with `why` and how to resume. `t` is NULL if all tables are affected.
-int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, const char *why,
-                    struct err *e);
+// `same_history` is false if the server may lack deletions or marks that the job has made.
+int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, bool same_history,
+                    const char *why, struct err *e);
 // Queries the table's rows that match the SQL `condition`, and queues them as records for the job.
 int pg_session_read(struct pg_session *v, struct pg_session_table *t, struct pg_connection *conn,
                     const char *condition, struct err *e) LEAT_CHECKED;

@@ -121,7 +121,7 @@ static int give_up(struct pg_session *v, struct pg_session_table *t, int why, st
 
     if (rc == 0 && !stops)
         trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL: %s; it is read again", e->text);
-    return rc != 0 ? rc : stops ? pg_session_stop(v, t, e->text, e) : why;
+    return rc != 0 ? rc : stops ? pg_session_stop(v, t, true, e->text, e) : why;
 }
 
 // Ends the session, so that the next handshake acts on the restore.

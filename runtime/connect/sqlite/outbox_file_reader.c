@@ -568,8 +568,8 @@ static int check_end(struct outbox_file *f, const struct seen *s, struct err *e)
         return 0;
     return outbox_stop(f, e,
                        "it ends at row %lld, but rows up to %lld have been seen: %s `leat inputs "
-                       "resume JOB %s --from 1 --reason ...` reads all rows that it has now; "
-                       "without --from, they count as read",
+                       "resume JOB %s --from 1 --reason ...` reads all rows that it has now, "
+                       "including those already published; without --from, they count as read",
                        (long long)s->end - 1, (long long)f->end - 1, why, f->name);
 }
 

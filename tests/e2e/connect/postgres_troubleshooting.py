@@ -241,6 +241,15 @@ class Changes(RelayTest):
         self.resume("unread events whose rows are gone are lost")
         self.expect(1, 3)
 
+    def test_the_stop_announces_the_repeats_of_a_table_from_a_dump(self) -> None:
+        self.relay_one()
+        self.stop()
+        self.app.sql(f"drop table outbox; {TABLE}")
+        self.insert(1)
+        self.server.start()
+        self.resume("repeats those of them that were read before")
+        self.expect(1, 1)
+
     def test_a_renamed_column_waits_for_its_mapping(self) -> None:
         self.relay_one()
         self.stop()
@@ -318,6 +327,7 @@ class Losses(RelayTest):
         self.app.sql("select pg_logical_emit_message(true, '', repeat('x', 5000000))")
         self.app.sql("checkpoint")
         self.server.start()
+        self.assertNotIn("repeats", self.says("stopped", "has invalidated slot"))
         self.resume("has invalidated slot")
         self.expect(1, 2)
 
@@ -376,7 +386,7 @@ class Losses(RelayTest):
         other.sql(TABLE)
         self.server.env["SHOP"] = other.url
         self.server.start()
-        self.says("stopped", "not the database")
+        self.assertIn("repeats those", self.says("stopped", "not the database"))
         self.stop()
         self.server.env["SHOP"] = self.app.url
         self.insert(2)

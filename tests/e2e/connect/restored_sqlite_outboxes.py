@@ -191,6 +191,7 @@ class LostInSqlite(unittest.TestCase):
             insert into outbox values (null, 'd', 'a', 'k', 'T', '1'); commit""")
         stopped = self.server.wait_job("relay", lambda job: job["state"] == "stopped")
         self.assertIn("--from 1 --reason ...` reads all rows", stopped["why"])
+        self.assertIn("including those already published", stopped["why"])
         leat("inputs", "resume", "relay", "shop", "--reason", "a test", "--data", self.server.data)
         self.server.wait_job("relay", lambda job: job["state"] == "running")
         self.insert("e")
