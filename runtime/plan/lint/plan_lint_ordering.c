@@ -289,9 +289,10 @@ static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
 // What the functions of a node do to the rows of one table.
 struct function_writes {
     struct plan *plan;
+    const struct plan_node *node;
     int table;
     bool writes_values; // a call may do more than read or delete
-    bool mixes_keys;    // a call may overwrite a row whose primary key is not made of ctx.key
+    bool mixes_keys;    // a call may overwrite a row whose primary key is not made of the key
 };
 
 static bool is_row_of_key(const struct function_writes *w, const struct fn_row *r)
@@ -299,7 +300,7 @@ static bool is_row_of_key(const struct function_writes *w, const struct fn_row *
     for (size_t i = 0; i < r->from_key.n; i++)
         if (plan_is_key_column(w->plan, w->table, r->from_key.names[i]))
             return true;
-    return r->from_key.is_open;
+    return r->from_key.is_open || plan_row_copies_key(w->plan, w->node, w->table, r);
 }
 
 static void add_writes(void *arg, const struct fn_facts *facts)
@@ -318,7 +319,7 @@ static void add_writes(void *arg, const struct fn_facts *facts)
 
 static struct function_writes writes_of(struct plan *p, int node, int table)
 {
-    struct function_writes w = {.plan = p, .table = table};
+    struct function_writes w = {.plan = p, .node = &p->nodes[node], .table = table};
 
     fn_facts_of_node(&p->nodes[node], add_writes, &w);
     return w;

@@ -88,6 +88,7 @@ static struct bytes key_field(const struct plan_node *giver)
 // A proof that a field equals the record's key. It fails if any step fails, so none is repeated.
 struct key_proof {
     struct plan *plan;
+    int part; // if not 0, the field need only equal this part of a :by's key, counted from 1
     const struct name_list **seen; // for each node, the fields of its input
     struct arena arena;
 };
@@ -148,7 +149,9 @@ static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct
         const struct field_write *write = plan_node_write(
             input, dot != NULL ? bytes_of(field.p, (size_t)(dot - field.p)) : field);
 
-        if (input->n_inputs == 0 || gives_key(input))
+        if (input->kind == NODE_BY && proof->part > 0 && proof->part <= input->by.n)
+            is_key = bytes_eq(field, plan_expr_path(&input->by.parts[proof->part - 1].expr));
+        else if (input->n_inputs == 0 || gives_key(input))
             is_key = bytes_eq(field, key_field(input));
         else if (write != NULL)
             is_key = dot == NULL && write->is_value &&
@@ -165,15 +168,39 @@ static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct
     return is_key;
 }
 
-// Returns whether the field equals the key in every record that reaches the node.
-static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field)
+static bool field_is_key_part(struct plan *p, const struct plan_node *n, struct bytes field,
+                              int part)
 {
-    struct key_proof proof = {.plan = p};
+    struct key_proof proof = {.plan = p, .part = part};
 
     proof.seen = arena_zalloc(&proof.arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
     bool is_key = prove_key(&proof, n, field);
     arena_deinit(&proof.arena);
     return is_key;
+}
+
+// Returns whether the field equals the key in every record that reaches the node.
+static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field)
+{
+    return field_is_key_part(p, n, field, 0);
+}
+
+bool plan_row_copies_key(struct plan *p, const struct plan_node *n, int table,
+                         const struct fn_row *r)
+{
+    const struct type *row = plan_row_type(p, table);
+    bool is_copied = n->n_key_names > 0;
+
+    for (int part = 1; part <= n->n_key_names && is_copied; part++) {
+        is_copied = false;
+        for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
+            is_copied |= r->puts_record && plan_is_key_column(p, table, f->name) &&
+                         field_is_key_part(p, n, f->name, part);
+        for (const struct fn_copy *c = r->copies; c < r->copies + r->n_copies; c++)
+            is_copied |= (bytes_is_null(c->column) || plan_is_key_column(p, table, c->column)) &&
+                         field_is_key_part(p, n, c->field, part);
+    }
+    return is_copied;
 }
 
 static bool expr_is_record_key(struct plan *p, const struct plan_node *n, const struct plan_expr *x)

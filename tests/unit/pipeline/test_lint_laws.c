@@ -485,6 +485,11 @@ static void lookups_of_own_rows(void **state)
     JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
           "timer = function(_, ctx) ctx.db.t:put { id = " id ", n = 1 } end }"
 #define TWO_PARTS "local u = table 'u' 'a text, b text, n integer, primary key (a, b)' "
+#define EXPIRES(by, put)                                                                           \
+    JOB TWO_PARTS                                                                                  \
+        "from 'a'" by ":process { on = function(v, ctx) ctx.db.u:put" put                          \
+        " ctx:timer('t', 1) end, "                                                                 \
+        "timer = function(_, ctx) ctx.db.u:delete { a = ctx.key[1], b = ctx.key[2] } end }"
 #define DISORDERED_COUNT                                                                           \
     JOB "from 'a' { disorder = '3s' } :window { size = '1m' } :aggregate { n = count() }"
 #define QUIET                                                                                      \
@@ -642,6 +647,10 @@ static void writes_of_functions_and_timers(void **state)
         {DISORDERED_COUNT ":final()" QUIET, NULL},
         {TIMER_PUTS("ctx.state.id"), "write one row of t for different keys"},
         {TIMER_PUTS("ctx.key[1]"), NULL},
+        {EXPIRES(":by('a', 'b')", "{ a = v.a, b = v.b, n = 1 }"), NULL},
+        {EXPIRES(":by('a', 'b')", "(v)"), NULL},
+        {EXPIRES(":by('a', 'c')", "{ a = v.a, b = v.b, n = v.c }"), "write one row of u"},
+        {EXPIRES(":by('a', 'b') :set { b = 'c' }", "(v)"), "write one row of u"},
         {TIMER_PUTS("tostring(ctx.key) .. '/' .. ctx.time"), NULL},
         {JOB T "from 'a' :process { on = function(v, ctx) ctx.db.t:put(v) ctx:timer('t', 1) end, "
                "timer = function(_, ctx) ctx.db.t:add('all', { n = 1 }) end }",
