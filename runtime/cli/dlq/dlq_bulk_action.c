@@ -392,12 +392,13 @@ static int check_none_skipped(const struct parked_set *l, struct err *e)
     return 0;
 }
 
-static bool has_skipped_delivery(const struct action *x)
+static bool has_skipped_delivery(const struct action *x, bool is_mirrored)
 {
     const struct parked_set *l = &x->dlq->all;
 
     for (size_t i = 0; i < l->n && x->kind == DLQ_SKIP; i++)
-        if (l->rows[i].chosen && l->rows[i].row.class == LEAT_ESINK)
+        if (l->rows[i].chosen && l->rows[i].row.class == LEAT_ESINK &&
+            parked_row_may_be_mirrored(&l->rows[i].row) == is_mirrored)
             return !args_has(x->dlq->args, "--dry-run");
     return false;
 }
@@ -438,8 +439,11 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
                    "left out %lld failed request%s, which callers may have sent again; "
                    "`leat dlq retry %s ID` runs one\n",
                    COUNTED(x.count.left_out), d->job);
-    if (rc == 0 && has_skipped_delivery(&x) && is_text)
+    if (rc == 0 && has_skipped_delivery(&x, false) && is_text)
         buf_append_str(&out, STALE_RECEIVER "\n");
+    if (rc == 0 && has_skipped_delivery(&x, true) && is_text)
+        buf_append_str(&out, "a receiver that keeps rows is stale until you correct or delete the "
+                             "skipped rows in the job\n");
     terminal_write(stdout, bytes_str(buf_cstr(&out)));
     buf_deinit(&out);
     return rc;

@@ -70,22 +70,28 @@ int mirror_commands_compare(struct api_client *q, const char *job, const char *s
     return run(q, (struct request){job, sink, "compare", NULL}, out, e);
 }
 
-void mirror_commands_warn_of_parked(struct api_client *q, const char *job, const char *sink)
+static int64_t count_parked(struct api_client *q, const char *job, const char *sink)
 {
     const char *path = api_client_path(q, "/v1/outbox?job=", bytes_str(job), "");
 
     if (api_client_request(q, path, BYTES_NULL, &(struct err){0}) != 0)
-        return;
+        return 0;
     struct value_array sinks = api_client_array(q, &q->root, "sinks");
-    for (size_t i = 0; i < sinks.n; i++) {
-        int64_t n = json_get_int(&sinks.items[i], "parked", 0, &q->arena);
+    for (size_t i = 0; i < sinks.n; i++)
+        if (strcmp(api_client_text(q, &sinks.items[i], "sink"), sink) == 0)
+            return json_get_int(&sinks.items[i], "parked", 0, &q->arena);
+    return 0;
+}
 
-        if (n > 0 && strcmp(api_client_text(q, &sinks.items[i], "sink"), sink) == 0)
-            terminal_warning(CODE("parked"),
-                             "PostgreSQL lacks %lld parked change%s of sink %s, which the "
-                             "comparison leaves out: see `leat dlq list %s`",
-                             COUNTED(n), sink, job);
-    }
+void mirror_commands_warn_of_parked(struct api_client *q, const char *job, const char *sink)
+{
+    int64_t n = count_parked(q, job, sink);
+
+    if (n > 0)
+        terminal_warning(CODE("parked"),
+                         "PostgreSQL lacks %lld parked change%s of sink %s, which the "
+                         "comparison leaves out: see `leat dlq list %s`",
+                         COUNTED(n), sink, job);
 }
 
 // Compares again, since any amount of time may have passed at the prompt.
@@ -172,6 +178,11 @@ static int compare_and_repair(const struct args *a, struct api_client *q, struct
         return rc;
     if (args_has(a, "--json"))
         print_json(rc == 1, json);
+    else if (rc == 1 && count_parked(q, a->positional[1], sink) > 0)
+        terminal_printf(stdout,
+                        "%s: repaired, except for the rows that PostgreSQL rejects, which are "
+                        "parked. Correct or delete them in the job\n",
+                        sink);
     else if (rc == 1 || !differs)
         terminal_printf(stdout, "%s: %s\n", sink, rc == 1 ? "repaired" : "nothing to repair");
     mirror_commands_warn_of_parked(q, a->positional[1], sink);

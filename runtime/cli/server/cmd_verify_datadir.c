@@ -92,8 +92,11 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
                                      "Another version of SQLite may have computed it. Start "
                                      "the job, which repairs that, and run leat verify again. A "
                                      "version that is only kept is repaired by a rollback."},
-        [VERIFY_DATADIR_MIRROR] = {"wrong mirror", "Find out what else writes the table, and run "
-                                                   "leat outbox repair JOB SINK."},
+        [VERIFY_DATADIR_MIRROR] =
+            {"wrong mirror",
+             "If you have skipped these rows (leat dlq list JOB --state skipped), correct or "
+             "delete them in the job. Otherwise find out what else writes the table, and run "
+             "leat outbox repair JOB SINK."},
         [VERIFY_DATADIR_UNCOMPARED_MIRROR] = {"mirror not compared",
                                               "Only a running sink can compare its mirrors: see "
                                               "leat docs mirror-checks."},

@@ -62,8 +62,8 @@ static void explain(const struct sink_status *s, const char *job, struct buf *ou
 
     explain_state(s, job, out);
     if (s->mirrors.drift[0] != 0)
-        buf_printf(out, "%s%s; `leat outbox repair %s %s` repairs it", out->n > start ? "; " : "",
-                   s->mirrors.drift, job, s->name);
+        buf_printf(out, "%s%s; `leat outbox repair %s %s` writes the job's rows again",
+                   out->n > start ? "; " : "", s->mirrors.drift, job, s->name);
     if (s->parked > 0)
         buf_printf(out, "%s%lld parked (see `leat dlq list %s`)", out->n > start ? "; " : "",
                    (long long)s->parked, job);

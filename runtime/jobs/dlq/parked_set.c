@@ -487,14 +487,36 @@ static bool is_in_state(const struct parked_row *row, const char *name)
     return names_state(name, row->state);
 }
 
+bool parked_row_may_be_mirrored(const struct parked_row *row)
+{
+    return row->class == LEAT_ESINK && row->topic.n > 0 && row->partition < 0 && row->key.n >= 2 &&
+           row->key.p[0] == '[';
+}
+
+// The key of a mirror's row is a JSON array. If it has one part, that part matches too.
+static bool has_key(struct parked_set *l, const struct parked_row *row, const char *key)
+{
+    struct buf as_string = BUF_EMPTY;
+
+    if (bytes_is_null(row->key))
+        return false;
+    if (bytes_eq_str(row->key, key) || bytes_eq_str(parked_row_key(l, row, &l->arena), key))
+        return true;
+    if (!parked_row_may_be_mirrored(row))
+        return false;
+    struct bytes part = bytes_of(row->key.p + 1, row->key.n - 2);
+    json_write_text(bytes_str(key), &as_string);
+    bool is_equal = bytes_eq_str(part, key) || bytes_eq(part, buf_bytes(&as_string));
+    buf_deinit(&as_string);
+    return is_equal;
+}
+
 static bool matches(struct parked_set *l, const struct parked_row *row,
                     const struct parked_filter *f)
 {
     if (!is_in_state(row, f->state))
         return false;
-    if (f->key != NULL &&
-        (bytes_is_null(row->key) || (!bytes_eq_str(row->key, f->key) &&
-                                     !bytes_eq_str(parked_row_key(l, row, &l->arena), f->key))))
+    if (f->key != NULL && !has_key(l, row, f->key))
         return false;
     if (f->class != NULL && strcmp(f->class, err_name(row->class)) != 0)
         return false;

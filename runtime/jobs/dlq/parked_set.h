@@ -183,6 +183,9 @@ size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct 
 // with `whole` are already decoded.
 struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_row *row,
                                       struct arena *a);
+// Tests whether the row looks like a mirror's: a delivery with an array as its key, and without an
+// input record. So does that of a timer with a compound key.
+bool parked_row_may_be_mirrored(const struct parked_row *row);
 struct bytes parked_row_type(const struct parked_row *row, struct arena *a);
 // Decodes `raw`, which is the row's `key` or `record_key`, if it has a schema.
 struct bytes parked_row_decode_key(const struct parked_set *l, const struct parked_row *row,

@@ -279,6 +279,21 @@ class Drift(SinkCase):
         self.server.run("dlq", "skip", "j", *(str(n) for n, _ in letters), "--reason", "a test")
         self.assertEqual(self.compare(), (2, 1, 1))
 
+    def test_a_skipped_row_is_named_as_a_cause_and_is_fixed_in_the_job(self):
+        self.start("create table t (id int primary key, v varchar(3))")
+        self.server.send("in", {"id": 1, "v": "too long"})
+        self.server.letters("j", 1)
+        skipped = self.server.run("dlq", "skip", "j", "--all", "--yes", "--reason", "a test").out
+        self.assertIn("correct or delete", skipped)
+        self.assertNotIn("backfill", skipped)
+        report = json.loads(self.server.run("verify", "--json", code=None).out)
+        self.assertIn("skipped", report["mirror_findings"][0]["advice"])
+        self.assertIn("[1]", self.server.run("dlq", "list", "j", "--state", "skipped").out)
+        self.assertIn("except for the rows that PostgreSQL rejects", self.repair("--yes").out)
+        self.server.send("gone", {"op": "d", "id": 1})
+        self.server.letters("j", 0)
+        self.assertEqual(self.compare(), (0, 0, 0))
+
     def test_other_types_and_collations(self):
         self.start("""create table t (k varchar(20) collate "und-x-icu", at timestamp,
                 n numeric(9,2), j jsonb, s json, t char(9), r numeric, b bytea, own serial,

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The PostgreSQL sink on tables with triggers, rules, sequences, partitions and narrow types."""
+import json
 import re
 import sys
 from pathlib import Path
@@ -278,6 +279,49 @@ class Tables(TableCase):
             self.server.letters("j", 2)
             if further in more:
                 self.expect("select count(*) from t natural join refs where mine::int = id", 53)
+
+    def test_one_piece_of_advice_changes_the_key_of_a_mirror(self) -> None:
+        def mirror(columns: str, key: str) -> str:
+            return (f'local t = table "t" "{columns}, primary key ({key})" '
+                    'from "in" :into(t) t:postgres "bi"')
+
+        ab, abc = "a integer, b integer", "a integer, b integer, c integer"
+        for columns, key, rows in (abc, "a, b, c", 3), ("a integer", "a", 1), (abc, "c", 3):
+            with self.subTest(key):
+                self.start(mirror(ab, "a, b"), "")
+                self.send(*({"a": 1, "b": b, "c": c} for b, c in ((1, 1), (1, 2), (2, 3))))
+                self.expect("select count(*) from t", 2)
+                self.server.file("job0.lua", self.head.replace("version = 1", "version = 2")
+                                 + mirror(columns, key))
+                self.assertEqual(self.server.request("POST", "/v1/jobs/j/reload", {}).status, 200)
+                self.follow_advice("another primary key")
+                self.expect("select count(*) from t", rows)
+
+    def test_the_advice_for_an_index_adds_its_column(self) -> None:
+        self.start(MIRROR, "create table t (n serial primary key, v text)")
+        self.follow_advice("no unique index")
+        self.send(put(1))
+        self.expect("select id from t", 1)
+        self.db.sql("drop index t_id_idx")
+        self.send(put(2))
+        self.follow_advice("no unique index")
+        self.expect("select id from t order by n", 1, 2)
+
+    def test_a_nul_in_jsonb_is_parked_with_its_column(self) -> None:
+        self.start(APPEND.replace("v text", "a json, b json, c json"),
+                   "create table t (id int, a json, b jsonb, c jsonb)")
+        self.send({"id": 1, "a": ["\0"], "b": ["\\u0000"], "c": {"k": "x\0"}})
+        self.assertIn("column c: PostgreSQL cannot store the character NUL",
+                      self.server.letters("j", 1)[0][1])
+
+    def test_a_parked_row_of_a_mirror_is_found_by_its_key(self) -> None:
+        for kind, keys in ("integer", (2, 22)), ("text", ('a"b', "a")):
+            self.start(MIRROR.replace("id integer", f"id {kind}"), "")
+            self.send(*({"op": "put", "id": key, "v": "\0"} for key in keys))
+            self.server.letters("j", 2)
+            for key in str(keys[0]), json.dumps(keys[:1]):
+                listed = self.server.run("dlq", "list", "j", "--key", key).out
+                self.assertEqual(listed.count("sink:bi"), 1, listed)
 
     def test_a_locked_row_is_reported(self) -> None:
         self.start(MIRROR, TABLE)

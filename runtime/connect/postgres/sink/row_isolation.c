@@ -164,6 +164,26 @@ static int require_data_error(struct writer *w, const struct row_trial *t,
                    is_of_resync ? "a deletion of a resync" : "a row", t->error.text);
 }
 
+static bool json_has_nul(struct bytes json)
+{
+    for (size_t i = 0; i < json.n; i += json.p[i] == '\\' ? 2 : 1)
+        if (json.n - i >= 6 && memcmp(json.p + i, "\\u0000", 6) == 0)
+            return true;
+    return false;
+}
+
+// Names the jsonb column that has a NUL, as PostgreSQL does not. Returns `message` if none has one.
+static const char *explain_escape(const struct target_table *t, const struct feed_row *row,
+                                  const char *message, struct arena *a)
+{
+    for (int i = 0; i < t->target->n_columns; i++)
+        if (strcmp(t->types[i].scalar, "jsonb") == 0 && !row->cells[i].is_string &&
+            json_has_nul(row->cells[i].text))
+            return arena_printf(a, "column %s: PostgreSQL cannot store the character NUL in jsonb",
+                                t->target->columns[i].name);
+    return message;
+}
+
 // Rejects or postpones a row that has failed.
 static int settle(struct writer *w, struct row_trial *t, struct err *e)
 {
@@ -196,10 +216,14 @@ static int settle(struct writer *w, struct row_trial *t, struct err *e)
         (void)err_wrap(&t->error, LEAT_ESQL, "in a resync of the table with %s",
                        table->guards.repaired_after);
     const char *message = t->error.text;
+    if (rc == 1 && strcmp(t->state, "22P05") == 0)
+        message = explain_escape(table, &row, message, &w->values);
     if (row.seq == 0 && is_collision(t->state))
         message = arena_printf(
             &w->values,
-            "%s. If rows swap values, make the constraint DEFERRABLE INITIALLY DEFERRED", message);
+            "%s. If rows may share values, drop the constraint; if they swap values, make it "
+            "DEFERRABLE INITIALLY DEFERRED",
+            message);
     return rc < 0 ? rc : reject(w, &row, message, e);
 }
 

@@ -243,7 +243,9 @@ static int open_tables(struct sink_session *s, struct err *e)
         if (rc == 0)
             rc = source_overlap_check(s, t, e);
         if (rc == 0 && t->refusal == NULL)
-            rc = target_table_migrate(t, s->conn, &s->arena, e);
+            rc = target_table_migrate(
+                t, json_get_text(&s->mirrors, t->full_name, NULL, &s->arena) != NULL, s->conn,
+                &s->arena, e);
         if (rc == 0 && t->warning != NULL)
             sink_session_warn(s, CODE("target-table-unsafe"), t->warning);
     }

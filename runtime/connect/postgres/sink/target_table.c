@@ -23,6 +23,9 @@ struct inspection {
     struct arena *arena;
     struct found_column *columns;
     const char *required; // a further column that needs a value in every row, or NULL
+    // The statements that have added key columns. A refusal undoes them, so its fix repeats them.
+    const char *added_keys;
+    bool is_own_mirror; // whether the sink has mirrored into the table before
 };
 
 static const char *new_type(const struct feed_column *c, struct arena *a)
@@ -405,7 +408,7 @@ static int read_columns(struct inspection *x, struct err *e)
                         note_column, x, e);
 }
 
-static int ensure_column(const struct inspection *x, int i, struct err *e)
+static int ensure_column(struct inspection *x, int i, struct err *e)
 {
     const struct feed_column *c = &x->table->target->columns[i];
     const struct found_column *f = &x->columns[i];
@@ -414,6 +417,8 @@ static int ensure_column(const struct inspection *x, int i, struct err *e)
     const char *type = new_type(c, a);
 
     const char *add = arena_printf(a, "alter table %s add column %s %s", table, name, type);
+    if (!f->exists && c->key)
+        x->added_keys = arena_printf(a, "%s%s; ", x->added_keys, add);
     if (!f->exists)
         return migrate(x, arena_printf(a, "has no column %s", c->name), add, add, e);
     if (f->is_computed)
@@ -448,6 +453,38 @@ static int ensure_column(const struct inspection *x, int i, struct err *e)
                  e);
 }
 
+// Selects the clauses that drop a primary key, unless the table has an index on the mirror's key.
+// A primary key that PostgreSQL fills has never been the mirror's. Takes the key's columns, the
+// table, the key's indexes and the written columns.
+#define FORMER_KEY_SQL                                                                             \
+    "select format('drop constraint %%I', conname) || string_agg(case when attname in (%s)"        \
+    " or attidentity <> '' then '' else format(', alter %%I drop not null', attname) end, '')"     \
+    " from pg_constraint join pg_attribute on attrelid = conrelid and attnum = any (conkey)"       \
+    " where conrelid = %s and contype = 'p' and not exists (select from %s) group by conname"      \
+    " having bool_and(attname in (%s) or not atthasdef and attidentity = '')"
+
+// Refuses a mirror whose key has changed. Its old primary key would reject valid rows, and its old
+// rows may lack the new key or share it.
+static int check_former_key(const struct inspection *x, struct err *e)
+{
+    const struct target_table *t = x->table;
+    struct arena *a = x->arena;
+    const char *drop;
+    const char *sql =
+        arena_printf(a, FORMER_KEY_SQL, target_table_literals(t, true, a), t->relation,
+                     target_table_key_indexes(t, a), target_table_literals(t, false, a));
+    int rc = pg_conn_row(x->conn, sql, a, &drop, 1, e);
+
+    if (rc <= 0)
+        return rc;
+    return needs(x,
+                 "has another primary key than the job's table. The sink refills it once it is "
+                 "empty and has the new key, so save any columns that the job does not write",
+                 arena_printf(a, "truncate %s; %salter table %s %s, add primary key (%s)", t->name,
+                              x->added_keys, t->name, drop, target_table_columns(t, true, "", a)),
+                 e);
+}
+
 static int ensure_columns(struct inspection *x, struct err *e)
 {
     bool added = false;
@@ -457,6 +494,8 @@ static int ensure_columns(struct inspection *x, struct err *e)
         added = added || !x->columns[i].exists;
         rc = ensure_column(x, i, e);
     }
+    if (rc == 0 && x->is_own_mirror)
+        rc = check_former_key(x, e);
     if (rc == 0 && x->required != NULL)
         return needs(
             x,
@@ -506,7 +545,7 @@ static int check_key(const struct inspection *x, struct err *e)
     return needs(x,
                  t->kind == FEED_APPEND ? "has no unique index on the column for the rows' ids"
                                         : "has no unique index on the mirror's key",
-                 arena_printf(a, "create unique index on %s (%s)", x->table->name,
+                 arena_printf(a, "%screate unique index on %s (%s)", x->added_keys, x->table->name,
                               target_table_columns(x->table, true, "", a)),
                  e);
 }
@@ -549,12 +588,16 @@ int target_table_open(struct target_table *t, const struct feed_target *target,
     return rc == 0 ? read_names(&x, e) : rc;
 }
 
-int target_table_migrate(struct target_table *t, struct pg_connection *conn, struct arena *a,
-                         struct err *e)
+int target_table_migrate(struct target_table *t, bool has_written, struct pg_connection *conn,
+                         struct arena *a, struct err *e)
 {
     size_t n = (size_t)t->target->n_columns;
-    struct inspection x = {
-        .table = t, .conn = conn, .arena = a, .columns = arena_zalloc(a, n * sizeof *x.columns)};
+    struct inspection x = {.table = t,
+                           .conn = conn,
+                           .arena = a,
+                           .columns = arena_zalloc(a, n * sizeof *x.columns),
+                           .added_keys = "",
+                           .is_own_mirror = has_written && t->target->kind != FEED_APPEND};
     int rc = ensure_columns(&x, e);
 
     if (rc == 0 && t->target->kind != FEED_APPEND)

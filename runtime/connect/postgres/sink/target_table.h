@@ -95,9 +95,10 @@ struct target_table {
 // Finds or creates the table. A transaction must be open. The result is in `a`.
 int target_table_open(struct target_table *t, const struct feed_target *target,
                       struct pg_connection *conn, struct arena *a, struct err *e) LEAT_CHECKED;
-// Checks the open table's columns and key, and adds the missing columns.
-int target_table_migrate(struct target_table *t, struct pg_connection *conn, struct arena *a,
-                         struct err *e) LEAT_CHECKED;
+// Checks the open table's columns and key, and adds the missing columns. `has_written` is true if
+// the sink has mirrored into the table before.
+int target_table_migrate(struct target_table *t, bool has_written, struct pg_connection *conn,
+                         struct arena *a, struct err *e) LEAT_CHECKED;
 // Sets `behavior`, or refuses the table. This is a part of target_table_migrate.
 int table_behavior_read(struct target_table *t, struct pg_connection *conn, struct arena *a,
                         struct err *e) LEAT_CHECKED;
