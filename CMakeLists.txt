@@ -15,6 +15,8 @@ set(LEAT_BIN_DIR "" CACHE PATH "Where the leat binary goes (default: the build f
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
+# The linker's own list of dependencies splits a path at its spaces, so each make would link again.
+set(CMAKE_LINK_DEPENDS_USE_LINKER OFF)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(leat)
