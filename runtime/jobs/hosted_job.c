@@ -508,7 +508,8 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         jobfile_close(store);
     if (rc == 0) {
         hosted_job_step(j, HOSTED_ON_STARTED, NULL);
-        startup_warn_of_plan(j, j->plan, &j->vanished.warning);
+        if (j->shadow == NULL) // a shadow's code is reported when it takes over
+            startup_warn_of_plan(j, j->plan, &j->vanished.warning);
     }
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return rc;

@@ -39,7 +39,9 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
     if (rc == 0) {
         const struct hosted_job *j = s->jobs[r->job->shards[0].slot];
 
-        if (r->how->action == SUBMISSION_RELOAD) {
+        // A rebuild logs its own progress, and may yet wait for an answer.
+        if (r->how->action == SUBMISSION_RELOAD &&
+            !(r->how->is_remote && rebuild_is_active(j->rebuild))) {
             trace_job(TRACE_INFO, j->plan->job, "%s", submission_outcome_word(r->how));
         }
         deploy_report_reloaded(j, r->json);
