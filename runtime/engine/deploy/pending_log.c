@@ -203,6 +203,7 @@ void pending_log_begin_retry(struct run *r)
 {
     uint8_t *modes = r->pending->modes;
 
+    r->pending->is_published_retry = true;
     if (memchr(modes, MODE_LOGS, (size_t)r->plan->n_nodes) != NULL) // nothing is suppressed yet
         return;
     for (int i = 0; i < r->plan->n_nodes; i++)
@@ -452,7 +453,7 @@ static void change_scope(struct run *r, struct pending_scope next)
     if (l->scope.drops && r->deliveries != NULL)
         r->deliveries->n = l->scope_deliveries;
     if (l->scope.is_published || next.is_published)
-        r->out.is_published = next.is_published;
+        r->out.is_published = next.is_published || l->is_published_retry;
     l->scope = next;
     l->scope_outputs = outputs_mark(&r->out);
     l->scope_deliveries = r->deliveries != NULL ? r->deliveries->n : 0;

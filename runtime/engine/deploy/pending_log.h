@@ -37,6 +37,7 @@ struct pending_log {
     size_t n, cap;
     struct arena arena;
     struct pending_scope scope;
+    bool is_published_retry;           // a parked record runs whose outputs are already published
     struct outputs_mark scope_outputs; // the outputs and deliveries before that scope
     size_t scope_deliveries;
     struct pending_row_change *changes; // those of the running record

@@ -528,7 +528,7 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     if (p->run->out.is_published)
         pending_log_begin_retry(p->run);
     why.code = rc = again->rerun(again->arg, row, &why);
-    p->run->out.is_published = p->may_overwrite = false;
+    p->run->out.is_published = p->run->pending->is_published_retry = p->may_overwrite = false;
     if (rc != 0 && class_of(rc) == 0) {
         if (e != NULL)
             *e = why;
