@@ -45,6 +45,9 @@ static int probe(struct job *j, struct plan_input from, struct event *ev, int cl
     if (class == LEAT_ECRASH || ev == NULL ||
         (j->plan->errors.park == PARK_STOP && !parking_is_active(&j->parking)))
         return 0;
+    j->parking.tracer.inherited.n = 0;
+    if (j->parking.keep.method != KEEP_NOT)
+        (void)record_locks_decode(j->parking.keep.locks, &j->parking.tracer.inherited);
     return tracer_probe(&j->parking.tracer, from, ev,
                         how | (class == LEAT_EBUDGET ? PROBE_NO_LUA : 0), e);
 }

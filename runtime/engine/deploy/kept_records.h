@@ -11,7 +11,9 @@
 //   a user has edited it there               does not run      at once, by a retry of the new value
 //
 // A record that fails its trial is parked like any other. In both cases it also gets the locks that
-// it has in the running version, so that the two postpone the same timers and windows.
+// it has in the running version, so that the two postpone the same timers and windows. Those
+// include exemptions: where that version lets windows close and publishes them, the record takes no
+// lock of its own, even if the job's code finds the key. Its retry may then be late.
 //
 // A record that the job makes itself is kept in the middle of an operator's work, and a rollback
 // repeats actions at their original offsets. Those records wait for a *review*, which begins a

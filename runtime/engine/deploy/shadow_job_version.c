@@ -14,6 +14,7 @@
 #include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -621,6 +622,47 @@ static const struct primary_parked *find_in_primary(struct job *j, struct plan_i
     return found;
 }
 
+// Tests whether the record with these locks postpones anything at the node's predecessor.
+static bool postpones_in_primary(const struct job *j, const struct touches *locks, int node)
+{
+    const char *id = hooks_of(j)->old_ids[node];
+
+    for (size_t i = 0; id != NULL && i < locks->n; i++)
+        if (locks->items[i].op == record_locks_operator(bytes_str(id)))
+            return true;
+    return false;
+}
+
+// Returns the locks that a kept record takes over. New code may find a key that the primary could
+// not, and a lock on it would postpone windows that the primary has published. So where the primary
+// postpones none, the record is exempt, and so it is upstream and downstream.
+static struct bytes inherited_locks(struct job *j, const struct primary_parked *p)
+{
+    const bool *by_time = hooks_of(j)->publishes_by_time;
+    struct touches locks = {0};
+    struct buf encoded = BUF_EMPTY;
+
+    if (by_time == NULL || fail_switch("kept_locks_more"))
+        return p->locks;
+    int64_t rank = record_locks_decode(p->locks, &locks);
+
+    for (int node = 0; node < j->plan->n_nodes; node++) {
+        if (!by_time[node] || postpones_in_primary(j, &locks, node))
+            continue;
+        for (int i = 0; i < j->plan->n_nodes; i++)
+            if ((plan_reaches(j->plan, i, node) || plan_reaches(j->plan, node, i)) &&
+                !postpones_in_primary(j, &locks, i))
+                ARRAY_PUSH(locks.items, locks.n, locks.cap,
+                           record_locks_exemption(j->parking.tracer.scopes[i]));
+    }
+    record_locks_encode(rank, &locks, &encoded);
+    struct bytes all = encoded.n > 0 ? arena_copy(j->run.arena, buf_bytes(&encoded)) : p->locks;
+
+    buf_deinit(&encoded);
+    heap_free(locks.items);
+    return all;
+}
+
 static void keeps(struct job *j, struct plan_input entry, const struct parked_row *r,
                   struct keep *k)
 {
@@ -641,7 +683,7 @@ static void keeps(struct job *j, struct plan_input entry, const struct parked_ro
                (p->locks_keys || !is_source) && !fail_switch("shadow_runs_parked")) {
         k->method = KEEP_AFTER_TRIAL;
         k->class = p->locks_keys ? 0 : p->class;
-        k->locks = p->locks;
+        k->locks = inherited_locks(j, p);
     }
     if (k->method != KEEP_NOT && p->class == LEAT_ECRASH)
         k->method = KEEP_UNSEEN;

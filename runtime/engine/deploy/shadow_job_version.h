@@ -56,6 +56,10 @@ struct shadow_hooks {
     // By node: whether records are kept parked there, and whether their values may differ from the
     // primary's. Both are NULL if no record is kept.
     const bool *keeps_at, *may_differ;
+    // By node: the id of its predecessor in the primary, or NULL; and whether both versions publish
+    // events from it that only time tells apart, such as closed windows. Both may be NULL.
+    const char *const *old_ids;
+    const bool *publishes_by_time;
     // Set by the host after it has stored inherited actions.
     bool has_new_actions;
     // By node: whether its pending items are logged (pending_items.h). May be NULL.

@@ -106,6 +106,13 @@ static inline bool lock_owner_is_bypassed(const struct lock_owner *x)
 // Another one: the record was skipped for a while, and the writes of that time were not noted.
 #define UNTRACKED_MARK ((struct touch){.entity = 3, .modes = TOUCH_ABSENT})
 
+// Returns a mark for the locks that a kept record gets from another version: it takes no lock of
+// its own on the keys of the operator with this hash. The mark is journaled, but is no lock.
+static inline struct touch record_locks_exemption(uint64_t op)
+{
+    return (struct touch){.entity = op, .modes = TOUCH_ABSENT};
+}
+
 struct lock_table {
     struct hashmap entities; // the lock queues, by entity hash
     struct hashmap by_id;    // struct lock_owner, by parked record id

@@ -76,12 +76,16 @@ struct run_sample {
     enum lateness late;
 };
 
+// Why the watermark could pass a parked record.
+enum unlocked { UNLOCKED_NOT, UNLOCKED_BY_POLICY, UNLOCKED_CONSTANT_KEY, UNLOCKED_UNKNOWN_KEY };
+
 // The last record that was late, kept for the job's status.
 struct run_last_late {
     char topic[96]; // "" while no record was late
     int64_t offset, time, watermark, clock_at;
     int32_t partition;
     enum lateness late;
+    enum unlocked unlocked;
     int line;        // that of the operator
     bool is_version; // it has written the table of a temporal join
 };

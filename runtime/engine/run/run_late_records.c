@@ -2,7 +2,8 @@
 //
 // Late records: finds (horizon.h), counts, samples and reports them. A user who finds a record
 // missing from a table needs to know whether it was dropped, and what advanced the watermark past
-// it: later records, or the clock while the source was idle.
+// it: later records, or the clock while the source was idle. A retry may instead be late because
+// its record was parked without a lock.
 //
 // A retried record meets the watermark at which it first arrived, at each key that it has locked
 // (run_trace.c). So the delay makes it late only at other keys.
@@ -41,6 +42,8 @@ static void note_last(struct run *r, const struct run_sample *x, const struct ev
                                 .line = x->node->line,
                                 .is_version = x->late == LATE_PROCESSED &&
                                               plan_node_has(x->node, TRAIT_AS_OF)};
+    if (r->tracer != NULL && x->node->traits.waits != NULL && !l->is_version)
+        l->unlocked = tracer_why_unlocked(r->tracer, x->node, &ev->key);
     snprintf(l->topic, sizeof l->topic, "%.*s", BYTES_FMT(ev->topic));
 }
 
@@ -56,6 +59,13 @@ static void format_time(int64_t t, char out[DATETIME_TEXT_SIZE])
 
 void run_tell_late(const struct run *r, char *out, size_t n)
 {
+    static const char *const remedies[] = {
+        [UNLOCKED_BY_POLICY] = "It locked no keys: to wait for parked records, set "
+                               "`errors = { park = \"key\" }`",
+        [UNLOCKED_CONSTANT_KEY] = "A constant key is not locked: to wait for parked records, set "
+                                  "`errors = { hold_constant_keys = true }`",
+        [UNLOCKED_UNKNOWN_KEY] = "Its key was unknown, and so not locked: to wait for parked "
+                                 "records, let `:by` compute the key from the input's fields"};
     const struct run_last_late *l = &r->last_late;
     char time[DATETIME_TEXT_SIZE], w[DATETIME_TEXT_SIZE], clock[DATETIME_TEXT_SIZE];
     const char *fate =
@@ -74,6 +84,12 @@ void run_tell_late(const struct run *r, char *out, size_t n)
                  l->topic, (int)l->partition, (long long)l->offset, time, w,
                  clock[0] != 0 ? "Its source was idle: set `idle = false`"
                                : "Raise its source's `disorder` or the join's `wait`");
+    else if (l->unlocked != UNLOCKED_NOT)
+        snprintf(out, n,
+                 "%s:%d@%lld of %s was parked, and by its retry the watermark had reached %s. "
+                 "Line %d %s. %s",
+                 l->topic, (int)l->partition, (long long)l->offset, time, w, l->line, fate,
+                 remedies[l->unlocked]);
     else if (clock[0] != 0)
         snprintf(out, n,
                  "%s:%d@%lld of %s arrived too late: the source was idle, so the clock advanced "

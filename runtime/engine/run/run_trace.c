@@ -135,6 +135,17 @@ static int read_counters(struct tracer *t, struct err *e)
     return have_changed;
 }
 
+// Tests whether the probed record is kept, and must lock no more keys at the running operator than
+// it does in the other version.
+static bool is_exempt(const struct tracer *t)
+{
+    for (size_t i = 0; t->run->probe != 0 && t->node >= 0 && i < t->inherited.n; i++)
+        if (t->inherited.items[i].entity == t->scopes[t->node] &&
+            t->inherited.items[i].modes == TOUCH_ABSENT)
+            return true;
+    return false;
+}
+
 static struct touch lock_of(struct tracer *t, int table, const struct value *parts, size_t n,
                             unsigned modes)
 {
@@ -146,7 +157,23 @@ static struct touch lock_of(struct tracer *t, int table, const struct value *par
     struct touch decided = lock_policy_decide(&t->policy, &use);
     if (t->policy.n_draws > n_draws && table >= 0 && t->run->probe != 0)
         add_counter(t, table, parts, n);
-    return decided;
+    return table < 0 && is_exempt(t) ? (struct touch){.lock = LOCK_NONE} : decided;
+}
+
+enum unlocked tracer_why_unlocked(struct tracer *t, const struct plan_node *n,
+                                  const struct value *key)
+{
+    if (t->past == NULL || t->releasing)
+        return UNLOCKED_NOT;
+    if (!t->past->is_blocking)
+        return UNLOCKED_BY_POLICY;
+    uint64_t entity = tracer_entity(t, n, key);
+
+    for (size_t i = 0; i < t->past->touches.n; i++)
+        if (t->past->touches.items[i].entity == entity)
+            return UNLOCKED_NOT;
+    return lock_of(t, -1, key, 1, 0).lock == LOCK_NONE ? UNLOCKED_CONSTANT_KEY
+                                                       : UNLOCKED_UNKNOWN_KEY;
 }
 
 static void init_policy(struct tracer *t, const struct plan *p)
@@ -349,8 +376,9 @@ void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 // Delays the operator's watermark for all keys, when the affected key cannot be known yet.
 static void note_cap(struct tracer *t, const struct operator *o)
 {
+    bool locks = t->policy.locks && !is_exempt(t);
     struct touch *x = note(t, scope_of(t, o->node), TOUCH_DEFERS, 0,
-                           (struct touch){.lock = t->policy.locks ? LOCK_TAKEN : LOCK_NONE});
+                           (struct touch){.lock = locks ? LOCK_TAKEN : LOCK_NONE});
 
     if (x == NULL)
         return;
@@ -658,6 +686,7 @@ void tracer_deinit(struct tracer *t)
     arena_deinit(&t->arena);
     buf_deinit(&t->part);
     heap_free(t->touches.items);
+    heap_free(t->inherited.items);
     heap_free(t->watches.items);
     heap_free(t->routes);
     heap_free(t->scopes);

@@ -79,6 +79,7 @@ struct tracer {
     struct plan_input entry;      // where the current probe's event enters the plan
     struct counter *counters;     // the rows that the current probe has drawn from, in `arena`
     struct probed_node *probed;   // per node, in the current probe
+    struct touches inherited;     // a probed record's locks in another version, if it is kept
     bool has_unsure_rows;         // the probe has written a row that an earlier parked record locks
     bool may_lack_keys;           // a retry of the probed record may well use other keys or rows
     bool needs_guess;             // the probe has dropped an event that it is unsure of
@@ -91,6 +92,9 @@ void tracer_init(struct tracer *t, const struct plan *p, struct run *r,
 void tracer_deinit(struct tracer *t);
 // Returns the lock hash of a key at a node; 0 if the value cannot be a key.
 uint64_t tracer_entity(struct tracer *t, const struct plan_node *n, const struct value *key);
+// Tells why the running record has had no lock on this key while it was parked, if it is a retry.
+enum unlocked tracer_why_unlocked(struct tracer *t, const struct plan_node *n,
+                                  const struct value *key);
 // Turns tracing on or off, between records.
 void tracer_enable(struct tracer *t, bool on);
 // Runs a failed event, ignoring its errors, and rolls it back, to fill t->touches with the keys and

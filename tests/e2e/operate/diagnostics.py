@@ -104,6 +104,39 @@ class Status(Case):
         self.leat("reload", "j")
         self.expect()
 
+    def test_a_deployment_logs_a_condition_once_and_no_success_before_the_switch(self):
+        head = 'job "j" { edition = 5 }\n'
+        self.start(head + 'from "in" :to "out"')
+        self.send({"customer": "ann"})
+        self.leat("deploy", self.s.file("new.lua", head + RACE % ""))
+        self.expect("join-race")
+        self.assertNotIn("j: deployed", self.s.trace())
+        self.assertIn("has taken over", self.s.trace())
+        self.assertEqual(self.s.trace().count("[join-race]"), 1)
+
+    def test_a_retry_that_is_late_names_what_makes_the_window_wait(self):
+        text = """job "j" { edition = 5, errors = { %s } }
+            from "in" { time = "at" }
+              :map(function(v) assert(not v.bad) return with(v, { zone = v.region }) end)
+              :by "%s" :window { size = "1m" } :aggregate { n = count() } :final() :to "out"
+        """
+        visit = {"region": "north", "at": 1700000000000}
+        hold = "hold_constant_keys = true"
+        for advice, before, after in (
+                (hold, ("", "'all'"), (hold, "'all'")),
+                ('park = "key"', ('park = "record"', "region"), ('park = "key"', "region")),
+                ("let `:by` compute", ("", "zone"), ("", "region"))):
+            for parts in before, after:
+                self.start(text % parts)
+                self.send(visit | {"bad": True}, visit | {"region": "south", "at": 1700000100000})
+                self.leat("dlq", "edit", "j", "1", self.s.file("visit.json", json.dumps(visit)))
+                leat("dlq", "retry", "j", "1", "--data", self.s.data, code=None)
+                if parts is before:
+                    why = self.s.wait_job("j", lambda j: j["late"] > 0)["late_why"]
+                    self.assertRegex(why, f"was parked, .*{advice}")
+                else:
+                    self.s.wait_job("j", lambda j: j["parked"] == j["late"] == 0)
+
     def test_it_fails_the_check_only_from_edition_5_on(self):
         """Tests the rule checked-results."""
         self.start(job(RACE % "", 4))

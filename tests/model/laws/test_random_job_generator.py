@@ -519,16 +519,19 @@ class Edits(unittest.TestCase):
 
 
 class Parked(unittest.TestCase):
-    def failures(self, switch):
+    def failures(self, switch, is_locked=True, seeds=range(1, 23)):
         engine = Engine(LEAT, DIRECTORY).with_switch(switch)
         if not engine.has_raw_records:
             self.skipTest("needs a test build")
-        cases = map(parked_runs.draw, range(1, 23))
-        verdicts = (parked_runs.judge(*engine.run_files([c.edited, c.live], ())) for c in cases)
+        cases = (parked_runs.draw(seed, is_locked) for seed in seeds)
+        verdicts = (parked_runs.judge(c, *engine.run_files([c.edited, c.live], ())) for c in cases)
         return [x for x in verdicts if x]
 
     def test_a_version_that_runs_parked_records_in_place_is_caught(self):
         self.assertTrue(self.failures("shadow_runs_parked"))
+
+    def test_a_window_that_only_the_new_version_postpones_is_caught(self):
+        self.assertTrue(self.failures("kept_locks_more", False, range(1, 200, 11)))
 
 
 class Shrinking(unittest.TestCase):

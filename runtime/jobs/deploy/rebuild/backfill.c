@@ -12,6 +12,7 @@
 #include "runtime/engine/dlq/parking.h"
 #include "runtime/engine/deploy/shadow_job_version.h"
 #include "runtime/jobs/deploy/backfill_firings.h"
+#include "runtime/jobs/deploy/rebuild/parked_match.h"
 
 struct backfill {
     struct shadow_hooks shadow;
@@ -258,6 +259,7 @@ int backfill_run(const struct backfill_config *c, struct err *e)
                                      .primary_lag = c->primary_lag,
                                      .keeps_at = fail_switch("carry_runs_parked") ? NULL : b.runs,
                                      .may_differ = c->lineage->changed};
+    parked_match_describe_operators(c->lineage, &b.shadow);
     hashmap_init(&b.omitted, random_entropy_u64());
     int rc = primary_file_open(&old, c->old_path, &b.shadow.primary, e);
     if (rc == 0)

@@ -4,7 +4,9 @@
 #include "operators/windows/window.h"
 #include "projections/state/stored_state_reader.h"
 #include "projections/deploy/watermark_floors.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/record/json_get.h"
 
 #define ZONE_SHIFT_MAX_MS (INT64_C(2) * 24 * 3600 * 1000)
@@ -285,6 +287,22 @@ bool firing_bounds_suppress_exactly(const struct lineage *l, int node, struct ar
             return false;
     }
     return true;
+}
+
+bool firing_bounds_publish_by_time(const struct lineage *l, const struct firing_bounds *z,
+                                   struct arena *a)
+{
+    if (!has_bounds(z) || z->is.stored.items < ITEMS_READINGS)
+        return false;
+    bool *reached = arena_zalloc(a, (size_t)l->n), *events = plan_event_outputs(l->plan);
+    bool found = false;
+
+    reached[z->is.node] = true;
+    lineage_spread(l, reached);
+    for (int i = 0; i < l->plan->n_nodes && !found; i++)
+        found = reached[i] && events[i] && sketch_shared_outputs(&l->is, i, &l->was, a) != 0;
+    heap_free(events);
+    return found;
 }
 
 int firing_bounds_store_exception(const struct firing_bounds *z, struct store *s,

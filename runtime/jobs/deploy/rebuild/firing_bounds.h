@@ -86,6 +86,10 @@ bool firing_bounds_is_delayed(const struct firing_bounds *z);
 // suppressed.
 bool firing_bounds_suppress_exactly(const struct lineage *l, int node, struct arena *a);
 
+// Tests whether both versions publish events from items that only their time tells apart.
+bool firing_bounds_publish_by_time(const struct lineage *l, const struct firing_bounds *z,
+                                   struct arena *a);
+
 // Stores that the old version has put the item off, so that its firing bound does not suppress it.
 int firing_bounds_store_exception(const struct firing_bounds *z, struct store *s,
                                   const struct pending_item *x, struct buf *scratch,

@@ -7,6 +7,9 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/deploy/kept_records.h"
+#include "runtime/engine/deploy/shadow_job_version.h"
+#include "runtime/jobs/deploy/rebuild/firing_bounds.h"
+#include "runtime/jobs/deploy/rebuild/operator_successors.h"
 #include "runtime/jobs/deploy/rebuild/shadow_host.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -34,6 +37,27 @@ void parked_match_init(struct parked_match *m, const struct lineage *l, const st
 void parked_match_deinit(struct parked_match *m)
 {
     buf_deinit(&m->name);
+}
+
+void parked_match_describe_operators(const struct lineage *l, struct shadow_hooks *out)
+{
+    const int *successors = operator_successors(l, l->arena);
+    size_t n = (size_t)l->plan->n_nodes + 1;
+    const char **old_ids = arena_zalloc(l->arena, n * sizeof(const char *));
+    bool *by_time = arena_zalloc(l->arena, n);
+
+    for (int old = 0; old < l->was.n_nodes; old++) {
+        int node = successors[old];
+
+        if (node < 0)
+            continue;
+        struct firing_bounds z = firing_bounds_of(l, old, node, l->arena);
+
+        old_ids[node] = l->was.nodes[old].id;
+        by_time[node] = firing_bounds_publish_by_time(l, &z, l->arena);
+    }
+    out->old_ids = old_ids;
+    out->publishes_by_time = by_time;
 }
 
 static bool is_at_source(const struct parked_match *m, const struct primary_parked *p)

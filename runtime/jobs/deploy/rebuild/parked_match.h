@@ -23,6 +23,7 @@
 #include "projections/deploy/version_lineage.h"
 #include "runtime/engine/deploy/primary_version_position.h"
 
+struct shadow_hooks;
 struct switch_report;
 
 struct parked_match {
@@ -35,6 +36,9 @@ struct parked_match {
 // The arguments must outlive `m`. A zeroed struct may be passed to parked_match_deinit.
 void parked_match_init(struct parked_match *m, const struct lineage *l, const struct primary *old);
 void parked_match_deinit(struct parked_match *m);
+
+// Fills the fields old_ids and publishes_by_time, in the arena of `l`.
+void parked_match_describe_operators(const struct lineage *l, struct shadow_hooks *out);
 
 // Tests whether the old version has the input record at this position parked at its source, and
 // has yet to publish its outputs.

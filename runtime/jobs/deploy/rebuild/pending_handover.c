@@ -16,6 +16,7 @@
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/outbox_settings.h"
+#include "runtime/plan/plan_lookup_joins.h"
 
 enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that start a match
 
@@ -34,6 +35,8 @@ struct op_pair {
     bool is_ahead;         // the new code has emitted an item of it that the old version still has
     bool had_suppressed;   // the old version has suppressed items of it
     bool may_drop_firings; // a backfill has run it without keeping its outputs
+    bool is_by_time;       // as from firing_bounds_publish_by_time
+    bool postpones_alone[2]; // the new version [0] or the old one has an overdue item to itself
     int64_t n_suppressed;
 };
 
@@ -84,13 +87,26 @@ static bool leads_to_output(const struct sketch *o, int node, struct arena *a)
     return false;
 }
 
-static bool waits_upstream(const struct pending_handover *h, int node, struct arena *a)
+// Tests whether the old version has passed on each record that only the new one has in this buffer.
+// That holds for a sort which no waiting operator precedes. It also holds for an added temporal
+// join if only unchanged ones precede it, and nothing waits after it.
+static bool is_known_buffer(const struct pending_handover *h, const struct firing_bounds *z,
+                            struct arena *a)
 {
-    for (int i = 0; i < node; i++)
-        if (h->config.plan->nodes[i].traits.waits != NULL &&
-            sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
-            return true;
-    return false;
+    const struct plan *p = h->config.plan;
+    bool is_added_join = z->was.node < 0 && z->is.stored.items == ITEMS_QUEUED;
+
+    for (int i = 0; i < p->n_nodes; i++) {
+        if (i == z->is.node || p->nodes[i].traits.waits == NULL)
+            continue;
+        if (is_added_join && plan_reaches(p, z->is.node, i))
+            return false;
+        if (sketch_downstream(z->is.sketch, i, a)[z->is.node] &&
+            !(is_added_join && plan_node_has(&p->nodes[i], TRAIT_AS_OF) &&
+              !h->config.changes->may_differ[i]))
+            return false;
+    }
+    return is_added_join || plan_node_sorts(&p->nodes[z->is.node]);
 }
 
 // This may err towards true, which only has the two versions' timers compared.
@@ -158,9 +174,9 @@ static void add_pair(struct pending_handover *h, struct firing_bounds z)
                    ? s.old_id
                    : arena_printf(&h->arena, "%s (old)", s.old_id);
     s.has_changed = s.node < 0 || z.was.node < 0 || h->config.changes->may_differ[s.node];
-    s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
-                   !waits_upstream(h, s.node, &h->arena) &&
+    s.is_certain = s.node >= 0 && is_known_buffer(h, &z, &h->arena) &&
                    firing_bounds_suppress_exactly(l, s.node, &h->arena);
+    s.is_by_time = firing_bounds_publish_by_time(l, &z, &h->arena);
     s.may_drop_firings =
         h->config.is_migrated && (s.node < 0 || !backfill_keeps_firings(l, s.node));
     examine_timers(h, &s);
@@ -571,6 +587,16 @@ static int apply_fate(const struct settling *x, struct op_pair *s, const struct 
         r->item.kind >= PENDING_RECORD ? r->in_new : 1, x->err);
 }
 
+// Notes an item that a parked record has postponed in only one of the versions.
+static void note_postponed(struct op_pair *s, const struct pending_row *r, enum pending_fate fate)
+{
+    if (!s->is_by_time || !s->bounds.is.follows_parked || r->has_unprocessed_cause ||
+        r->item.at > s->bounds.was.fired_until[pending_lane(&r->item)])
+        return;
+    s->postpones_alone[0] |= fate == FATE_CONTINUES && r->in_old == ITEM_ABSENT;
+    s->postpones_alone[1] |= !r->in_new && !r->has_fired && r->in_old == ITEM_PENDING;
+}
+
 static int settle_row(void *arg, const struct pending_row *r)
 {
     const struct settling *x = arg;
@@ -581,6 +607,8 @@ static int settle_row(void *arg, const struct pending_row *r)
         s++;
     enum pending_fate fate = s < h->pairs + h->n_pairs ? fate_of(h, s, r) : FATES;
 
+    if (s < h->pairs + h->n_pairs)
+        note_postponed(s, r, fate);
     // A record whose time or key has changed has another name in each version.
     if (r->item.kind == PENDING_RECORD && (fate == FATE_LOST || fate == FATE_SUPPRESSED)) {
         int rc = pending_table_has_counterpart(h->table, r, x->err);
@@ -672,6 +700,9 @@ static bool depends_on_published(const struct op_pair *s)
                              (was->stored.kept[0] || was->stored.kept[1]) &&
                              memcmp(was->delay, is->delay, sizeof was->delay) != 0;
 
+    // The old version has locked a wrong key. If it has postponed items too, the keys have changed.
+    if (s->postpones_alone[0] && !s->postpones_alone[1])
+        return true;
     return was->n_published != is->n_published || (was->follows_parked && expires_otherwise) ||
            (s->has_changed && was->follows_parked && (was->n_published > 0 || s->had_suppressed));
 }
@@ -684,6 +715,7 @@ static int settle(struct pending_handover *h, struct pending_report *out, struct
     for (struct op_pair *s = h->pairs; s < h->pairs + h->n_pairs; s++) {
         s->n_suppressed = 0;
         s->has_settled = s->gains_suppressed = s->is_ahead = false;
+        s->postpones_alone[0] = s->postpones_alone[1] = false;
         if (rc == 0 && s->node < 0)
             rc = splits_report_resized(&s->bounds, h->table, out, e);
         else if (rc == 0 && h->config.changes->may_differ[s->node])

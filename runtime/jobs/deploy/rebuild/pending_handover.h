@@ -29,7 +29,8 @@
 //
 // An earlier version may already have published the outputs of a parked record. No version stores
 // which of that record's items have had their effect, so it is an objection unless both have it and
-// equal code.
+// equal code. It is an objection too if a parked record has postponed a window only in the new
+// version, since the old one has then published it.
 //
 // An operator is watched only if it or its upstream has changed or reads the clock, the old version
 // has parked records, or it has suppressed items. The outputs of its firings wait in _leat_owed.

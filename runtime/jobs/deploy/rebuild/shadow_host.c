@@ -643,6 +643,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
                     !plan_is_sharded(c->plan);
     parked_match_init(&u->parked, &u->changes.lineage, &u->shadow.primary);
     u->shadow.keeps_at = u->parked.keeps_at;
+    parked_match_describe_operators(&u->changes.lineage, &u->shadow);
     u->shadow.may_differ = u->changes.may_differ;
     u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
     u->comparison =
