@@ -139,6 +139,19 @@ struct schema_names plan_subject_taken(const struct plan_subject *s)
     return (struct schema_names){is_taken, &s->uses};
 }
 
+static bool is_copied(const void *uses, struct bytes name)
+{
+    const struct plan_uses *u = uses;
+    const struct plan_use *use = use_of(u, name);
+
+    return use != NULL && u->copied[use - u->uses];
+}
+
+struct schema_names plan_subject_copied(const struct plan_subject *s)
+{
+    return (struct schema_names){s->uses.copied != NULL ? is_copied : NULL, &s->uses};
+}
+
 static bool is_of_a_source(const void *plan, struct bytes name)
 {
     const struct plan *p = plan;

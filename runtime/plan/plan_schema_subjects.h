@@ -38,6 +38,10 @@ struct plan_uses {
     size_t n;
     // For each name: the job reads or publishes the field's whole value, not only fields inside it.
     bool *taken;
+    // For each name: the job copies the field to a column or to an output without a schema. NULL if
+    // it copies none, or has chosen a version of the schema, and thereby the fields.
+    bool *copied;
+    bool copies_record; // it copies the whole record in that way
 };
 
 struct plan_subject {
@@ -76,6 +80,8 @@ const char *plan_schema_label(const struct plan_schema *s, struct arena *a);
 struct schema_names plan_subject_needed(const struct plan_subject *s);
 // Returns the fields of a source's subject whose whole values the job reads or encodes again.
 struct schema_names plan_subject_taken(const struct plan_subject *s);
+// Returns the fields of plan_uses.copied.
+struct schema_names plan_subject_copied(const struct plan_subject *s);
 // Returns the fields that the job's sources declare. Outputs may drop these fields without error.
 struct schema_names plan_source_fields(const struct plan *p);
 

@@ -93,7 +93,14 @@ static int compile(const struct decoder *d, const struct schema_text *text, stru
         plain->times = d->how.times;
         rc = w->ops->compile(writer, plain, a, &w->as_written, e);
     }
-    return rc != 0 ? rc : w->ops->compile(writer, &d->how, a, &w->program, e);
+
+    struct decoding *how = arena_alloc(a, sizeof *how);
+    *how = d->how;
+    if (w->id <= how->reader_id) {
+        how->copied = (struct schema_names){0};
+        how->copies_record = false;
+    }
+    return rc != 0 ? rc : w->ops->compile(writer, how, a, &w->program, e);
 }
 
 // Fails if `read`, a key decoded with the reader schema, lost any part of the key in `payload`.

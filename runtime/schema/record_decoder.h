@@ -30,6 +30,12 @@ struct decoding {
     // The fields whose values the job reads, with everything inside them. If the reader schema
     // changes such a value, the view has `is_altered`.
     struct schema_names taken;
+    // The fields that the job stores or publishes whole, without a schema. If a writer schema with
+    // an id above `reader_id` has a value in them that the reader lacks, the view has `is_altered`.
+    // An older writer does not count, because such a field has been removed on purpose.
+    struct schema_names copied;
+    bool copies_record; // whether the whole record counts as `copied`
+    int32_t reader_id;
     // The fields that the job uses as times. Avro reads them in the unit of their connect.name.
     struct schema_names times;
     bool types_only;  // JSON Schema: check only the types

@@ -186,6 +186,9 @@ static void open_source(struct schemas *s, int node)
             how.context = subject_context(how.subject);
             how.needed = plan_subject_needed(subject);
             how.taken = plan_subject_taken(subject);
+            how.copied = plan_subject_copied(subject);
+            how.copies_record = subject->uses.copies_record;
+            how.reader_id = subject->entry.id;
         }
         if (subject != NULL || (k == 0 && format_has_id(n->source.format)))
             s->sides[node][k].decoder = decoder_new(&s->recording, &how);

@@ -9,6 +9,7 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/expr/operand_fields.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
@@ -28,6 +29,7 @@ struct search {
     bool copies_record;     // a function of the node returns or emits the record
     struct bytes path;      // the path of an expression, while it is being searched
     bool is_for_fingerprint;
+    const struct plan_node *source; // NULL unless copies are searched
     struct buf text;
 };
 
@@ -235,6 +237,74 @@ static void search_node(struct search *x)
             mark_fields(x, x->plan->tables[t].row, false);
 }
 
+// --- copies ---
+
+static void mark_copied(struct search *x, const struct lineage_origin *o)
+{
+    struct plan_uses *u = x->uses;
+
+    for (; o != NULL; o = o->next) {
+        if (o->node != x->source || o->derivation != DERIVED_COPY || bytes_is_null(o->field))
+            continue;
+
+        uint32_t number =
+            *name_index_slot(&u->index, u->names, bytes_is_null(o->leaf) ? o->field : o->leaf);
+        if (number > 0 && u->copied == NULL)
+            u->copied = arena_zalloc(&x->plan->arena, u->n * sizeof *u->copied);
+        if (number > 0)
+            u->copied[number - 1] = true;
+    }
+}
+
+static void mark_published(struct search *x, struct bytes field)
+{
+    if (!bytes_is_null(field))
+        mark_copied(x, lineage_of_field(x->plan, x->node, field, &x->plan->arena));
+}
+
+static void mark_published_moves(void *arg, struct fn *f)
+{
+    for (size_t i = 0; i < fn_facts(f)->n_moves; i++)
+        mark_published(arg, fn_facts(f)->moves[i].to);
+}
+
+// Tests whether the node encodes all fields of its input again, without a schema.
+static bool publishes_all_fields(const struct search *x)
+{
+    const struct plan_node *n = x->node;
+    const struct plan_schema *s = n->kind != NODE_SOURCE ? plan_node_schema(n, 0) : NULL;
+
+    return s != NULL && s->type == NULL &&
+           (x->copy != COPY_ORIGINAL || n->kind != NODE_TO || n->to.has_format);
+}
+
+static void search_copies(struct search *x)
+{
+    struct plan *p = x->plan;
+    const struct plan_node *n = x->node;
+
+    for (size_t i = 0; i < n->effects->n_uses; i++) {
+        const struct field_use *use = &n->effects->uses[i];
+
+        if (use->role != ROLE_COLUMN)
+            continue;
+        mark_copied(x, lineage_of_use(p, n, use, &p->arena));
+        x->uses->copies_record |= x->copy != COPY_NONE && use->expr != NULL &&
+                                  use->expr->text != NULL && strcmp(use->expr->text, "$value") == 0;
+    }
+    for (int t = 0; t < p->n_tables; t++)
+        for (size_t i = 0; p->tables[t].row != NULL && i < p->tables[t].row->n_fields; i++)
+            mark_copied(x, lineage_of_stored(p, n, t, p->tables[t].row->fields[i].name, &p->arena));
+    if (!publishes_all_fields(x))
+        return;
+    x->uses->copies_record |= x->copy != COPY_NONE;
+    for (struct plan_node *m = p->nodes; m < n; m++) { // any other field has its name from a node
+        for (size_t i = 0; i < m->effects->n_writes; i++)
+            mark_published(x, m->effects->writes[i].name);
+        plan_node_fns(m, mark_published_moves, x);
+    }
+}
+
 static void search_from(struct search *x, int source)
 {
     struct plan *p = x->plan;
@@ -261,6 +331,8 @@ static void search_from(struct search *x, int source)
         x->forwards_record = plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS);
         x->copies_record = plan_node_has(n, TRAIT_KEEPS_FIELDS);
         search_node(x);
+        if (x->source != NULL && !x->is_for_fingerprint)
+            search_copies(x);
         if (i == source || plan_node_has(n, TRAIT_SAME_VALUE))
             copies[i] = x->copy;
         else if (x->copies_record && x->copy != COPY_NONE)
@@ -332,6 +404,8 @@ static void find_uses(struct plan *p, int source, struct plan_schema *s, bool is
 
     struct plan_uses hashed = *uses;
     if (!is_key) {
+        if (plan_schema_is_subject(s) && strcmp(s->written, s->name) == 0)
+            x.source = &p->nodes[source];
         search_from(&x, source);
         hashed.uses = arena_zalloc(&p->arena, (uses->n + 1) * sizeof *hashed.uses);
         x.uses = &hashed;

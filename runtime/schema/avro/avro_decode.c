@@ -30,7 +30,8 @@ struct scan {
     const char *damage; // the decoding error, set when a function returns false
     bool no_memory;
     bool is_taken;   // the job reads the current value
-    bool is_altered; // such a value has been replaced or rounded
+    bool is_copied;  // it copies that value whole
+    bool is_altered; // such a value has been replaced, rounded or dropped
 };
 
 static bool read_value(struct scan *x, const struct avro_step *s, struct value *out);
@@ -572,11 +573,22 @@ static inline size_t read_fast(struct scan *x, const struct avro_step *s, size_t
     return (size_t)(m - s->moves);
 }
 
+// Skips a field that only the writer has. A copy lacks nothing if the field has its default.
+static bool skip_field(struct scan *x, const struct avro_field *f)
+{
+    const uint8_t *start = x->rest.p;
+    bool ok = skip(x, f->type);
+
+    x->is_altered |= ok && x->is_copied &&
+                     !bytes_eq(bytes_of(start, (size_t)(x->rest.p - start)), f->fallback_raw);
+    return ok;
+}
+
 static bool read_record(struct scan *x, const struct avro_step *s, struct value *out)
 {
     size_t n = s->reader->n + (s->tagged != NULL);
     struct value_object *o;
-    bool ok = true, is_taken = x->is_taken;
+    bool ok = true, is_taken = x->is_taken, is_copied = x->is_copied;
 
     if (!spend(x, (int64_t)(n > s->n_moves ? n : s->n_moves) + 1) ||
         (o = try_alloc(x, sizeof *o + n * sizeof *o->values)) == NULL)
@@ -592,14 +604,16 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
         const struct avro_move *m = &s->moves[i];
 
         x->is_taken = is_taken || m->is_taken;
+        x->is_copied = is_copied || m->is_copied;
         if (m->step == NULL)
-            ok = skip(x, s->writer->fields[i].type);
+            ok = skip_field(x, &s->writer->fields[i]);
         else if (bytes_is_null(m->fallback))
             ok = read_value(x, m->step, &o->values[m->to]);
         else
             ok = read_default(x, m, &o->values[m->to]);
     }
     x->is_taken = is_taken;
+    x->is_copied = is_copied;
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
     return ok;
 }
@@ -730,6 +744,7 @@ int avro_scan(const void *program, struct bytes payload, struct arena *a, struct
                      .arena = a,
                      .for_display = p->for_display,
                      .is_taken = p->is_taken,
+                     .is_copied = p->is_copied,
                      .values_left = AVRO_VALUES_MAX,
                      .token_bytes_left =
                          (int64_t)payload.n + TOKEN_BYTES_PER_VALUE * (int64_t)AVRO_VALUES_MAX,

@@ -171,8 +171,12 @@ static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
     if (at >= 0 && s->moves[at].step == NULL) {
         const struct avro_step *step = step_for(c, w->fields[at].type, f->type, r->names[i]);
 
-        s->moves[at] = (struct avro_move){
-            .step = step, .to = i, .fast_path = fast_path_of(step), .is_taken = is_taken};
+        s->moves[at] =
+            (struct avro_move){.step = step,
+                               .to = i,
+                               .fast_path = fast_path_of(step),
+                               .is_taken = is_taken,
+                               .is_copied = schema_names_have(c->how->copied, r->names[i])};
         return needed ? step->fault : NULL;
     }
     if (!bytes_is_null(f->fallback_raw)) {
@@ -386,6 +390,7 @@ int avro_compile(const struct schema *writer, const struct decoding *how, struct
     p->fields = how->fields;
     p->is_bytes = avro_of(writer)->root->kind == AVRO_BYTES;
     p->is_taken = reader->tree.n_fields == 0;
+    p->is_copied = how->copies_record;
     p->for_display = how->for_display;
     if (p->root->op == AVRO_OP_RECORD && how->fields != NULL)
         p->slots = slots_of(p->root->reader, how->fields, a);

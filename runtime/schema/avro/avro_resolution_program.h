@@ -39,6 +39,7 @@ struct avro_move {
     struct bytes fallback;        // the Avro-encoded default; BYTES_NULL: read the payload
     enum avro_fast_path fast_path;
     bool is_taken;   // the job reads the field's value (decoding.taken)
+    bool is_copied;  // it copies the field whole (decoding.copied)
     bool is_renamed; // the default stands for a field that the writer has under a new name
 };
 
@@ -66,8 +67,9 @@ struct avro_program {
     const struct fieldplan *fields;
     const int *slots; // each top-level field's slot in the record view; may be NULL
     bool for_display;
-    bool is_taken; // the value has no fields, so the job reads all of it
-    bool is_bytes; // the whole writer schema has the type "bytes"
+    bool is_copied; // decoding.copies_record
+    bool is_taken;  // the value has no fields, so the job reads all of it
+    bool is_bytes;  // the whole writer schema has the type "bytes"
 };
 
 #endif

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the values of a record that its reader's schema cannot hold: a number that is read as a
-// bool, a list that is read as one value, and two fields that the reader has in one oneof. This is
-// a second pass over the record, which only such pairs of schemas need.
+// bool, a list that is read as one value, two fields that the reader has in one oneof, and a new
+// field of a message that the job copies. This is a second pass over the record, which only such
+// pairs of schemas need.
 #include "runtime/schema/protobuf/pb_program.h"
 
 #include "runtime/base/limits.h"
@@ -53,7 +54,7 @@ static uint64_t place_of(const struct pb_plan *p, const struct pb_field *from,
 }
 
 static bool alters(const struct pb_program *program, const struct pb_plan *p, struct bytes content,
-                   bool is_inside_taken, int depth)
+                   bool is_inside_taken, bool is_copied, int depth)
 {
     struct pb_input in = pb_input_of(content);
     struct pb_entry entry;
@@ -63,6 +64,8 @@ static bool alters(const struct pb_program *program, const struct pb_plan *p, st
         const struct pb_field *from = pb_field_numbered(p->writer, entry.number);
         const struct pb_field *to = pb_field_numbered(p->reader, entry.number);
 
+        if (from != NULL && to == NULL && is_copied)
+            return true;
         if (from == NULL || to == NULL)
             continue;
 
@@ -75,7 +78,8 @@ static bool alters(const struct pb_program *program, const struct pb_plan *p, st
         if (is_taken || (s->op == PB_OP_MESSAGE && schema_names_have(program->needed, to->name)))
             filled |= place;
         if (s->op == PB_OP_MESSAGE && entry.wire == s->wire &&
-            alters(program, s->message, entry.value.run, is_taken, depth + 1))
+            alters(program, s->message, entry.value.run, is_taken,
+                   is_copied || schema_names_have(program->copied, to->name), depth + 1))
             return true;
     }
     return false;
@@ -84,5 +88,5 @@ static bool alters(const struct pb_program *program, const struct pb_plan *p, st
 bool pb_record_is_altered(const struct pb_program *program, const struct pb_plan *p,
                           struct bytes content)
 {
-    return alters(program, p, content, false, 0);
+    return alters(program, p, content, false, program->copies_record, 0);
 }

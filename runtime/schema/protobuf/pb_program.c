@@ -16,7 +16,7 @@ struct compiler {
     struct pb_plan **by_reader; // lists of plans, by the id of the reader's message
     struct pb_plan *pending;
     size_t steps;
-    bool may_alter;
+    bool may_alter, drops_fields;
 };
 
 static const struct pb_plan *plan_for(struct compiler *c, const struct pb_message *writer,
@@ -229,6 +229,8 @@ static void fill(struct compiler *c, struct pb_plan *p)
             (f->message != NULL && !f->repeated))
             p->late[p->n_late++] = &p->steps[i];
     }
+    for (size_t i = 0; i < p->writer->n_fields && !c->drops_fields; i++)
+        c->drops_fields = pb_field_numbered(m, p->writer->fields[i].number) == NULL;
     add_shortcuts(c, p);
     match_oneofs(c, p);
     find_split_oneofs(p);
@@ -319,7 +321,10 @@ int pb_compile(const struct schema *writer, const struct decoding *how, struct a
             return err_set(e, LEAT_ESCHEMA, "matching its messages takes more than %d steps",
                            SCHEMA_STEPS_MAX);
     }
-    p->may_alter = c.may_alter;
+    p->may_alter =
+        c.may_alter || (c.drops_fields && (how->copies_record || how->copied.has != NULL));
+    p->copied = how->copied;
+    p->copies_record = how->copies_record;
     p->needed = how->needed;
     p->taken = how->taken;
     *program = p;

@@ -85,8 +85,9 @@ struct pb_program {
     const struct fieldplan *fields;
     const int *slots; // for view_place_members of a message of `root`; may be NULL
     bool unframed, is_key, for_display, keeps_name;
-    bool may_alter;                    // pb_field_may_alter holds for some field
-    struct schema_names needed, taken; // as in struct decoding
+    bool may_alter; // pb_field_may_alter holds for some field, or a copy may lack one
+    struct schema_names needed, taken, copied; // as in struct decoding
+    bool copies_record;
 };
 
 // Returns whether some values that are written as the field `from` are lost when read as `to`.

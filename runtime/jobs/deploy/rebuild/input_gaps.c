@@ -428,6 +428,7 @@ static int add_altered(struct partial_results *out, const struct plan *p,
         all.why = arena_printf(
             a,
             "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
+            "or dropped a new field that the job copies, "
             "in %s, so %s may be wrong. Use a schema that can hold these values, which "
             "corrects only later records. To rebuild the job with it, %s",
             out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
