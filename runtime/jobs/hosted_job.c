@@ -431,6 +431,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     if (j->shadow == NULL)
         j->http.progress = c.progress = job_progress_new(worker_wake, &in->worker);
     c.flight = map_flight(j, in);
+    in->data_dir = host->data_dir;
     j->instance = in;
     // On an external cluster, a replicated job without state is stopped by the progress topic.
     if (j->shadow == NULL && (j->http.gate == NULL || c.publisher->ops->claim == NULL))

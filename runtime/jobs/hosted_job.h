@@ -29,6 +29,7 @@
 // hosted job, since other threads may still ask the worker.
 struct job_instance {
     struct store *store; // NULL once the job has been ended, and so is `io`
+    const char *data_dir;
     struct job_io *io;
     struct source *sources;
     struct job_catalog schemas;

@@ -271,6 +271,18 @@ static void warn_raw_keys(struct catalog *c, const struct plan *p, const struct 
                    out->n > 0 ? "; " : "", n->source.topic, name, p->file, n->line);
 }
 
+// A reload would fail for code from `leat deploy`, or replace it with the server's file.
+static void advise_newest(const struct hosted_job *j, struct buf *out)
+{
+    struct job_roles roles;
+
+    job_roles_read(j->instance->data_dir, plan_instance(j->plan), &roles);
+    if (roles.overrides != 0)
+        buf_printf(out, "`leat deploy %s` applies the newest", j->plan->file);
+    else
+        buf_printf(out, "`leat reload %s` applies the newest", j->plan->job);
+}
+
 void job_subjects_warnings(struct hosted_job *j, struct buf *out)
 {
     const struct plan *p = j->plan;
@@ -284,7 +296,7 @@ void job_subjects_warnings(struct hosted_job *j, struct buf *out)
             if (plan_schema_is_subject(plan_node_schema(n, k)))
                 warn_newer(j->instance->schemas.registry, plan_node_schema(n, k), &a, out);
     if (out->n > start)
-        buf_printf(out, "`leat reload %s` applies the newest", p->job);
+        advise_newest(j, out);
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         warn_raw_keys(j->instance->schemas.registry, p, n, &a, out);
     arena_deinit(&a);

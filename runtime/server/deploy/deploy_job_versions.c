@@ -137,8 +137,9 @@ static int decide_start(const struct server *s, const struct hosted_job *j,
                       p->version, v.runs, p->job);
     else if (rc == 0 && escapes_purge(host->data_dir, p, &v))
         (void)err_set(&out->declined, LEAT_EINVAL,
-                      "version %d has not started, because version %d was being purged: run "
-                      "`leat reload %s` when the purge has ended",
+                      "version %d has not started, because version %d was being purged: when "
+                      "the purge has ended, repeat `leat deploy`, or for the server's file run "
+                      "`leat reload %s`",
                       p->version, v.runs, p->job);
     else if (rc != 0 || job_versions_decide(p, &v, NULL) != VERSION_BESIDE)
         return rc;

@@ -67,5 +67,6 @@ int failover_check_level(struct server *s, size_t i, const struct plan *p, struc
     return err_set(e, origin == CODE_IS_FIRST ? LEAT_EBUSY : LEAT_EUNSUPPORTED,
                    "the job's edition or operators need feature level %d, but level %d is in use: "
                    "upgrade all processes, and run `leat nodes raise`%s",
-                   needed, feature_level(), origin == CODE_IS_FIRST ? "" : " and `leat reload`");
+                   needed, feature_level(),
+                   origin == CODE_IS_FIRST ? "" : ", then `leat deploy` or `leat reload` again");
 }

@@ -204,6 +204,60 @@ class AlteredValues(Case):
         leat("switch", "scale", "--accept", "--data", self.server.data)
         self.server.wait_job("scale", lambda j: j["version"] == version and "answers" not in j)
 
+    def test_a_new_field_counts_only_where_a_copy_drops_its_value(self) -> None:
+        def version(**more: Any) -> Schema:
+            inner = record(city="string", **more) | {"name": "Address"}
+            return record(id="int", address=inner, **more)
+
+        into = ':into(table "t" "id integer primary key, address json")'
+        for steps, count in (
+                (':to "out"', 0),
+                (':select { "id", city = "address.city" } :to "out"', 0),
+                (':map(function(r) return { city = r.address.city } end) :to "out"', 0),
+                (into, 1),
+                (':select { place = "address" } :to "out"', 1),
+                (':map(function(r) return { place = r.address } end) :to "out"', 1),
+                (':to("out", { format = "json" })', 2)):
+            with self.subTest(steps):
+                self.start(ORDERS % (1, "") + "s" + steps, version())
+                status = self.write(version(zip=NOTE), {"id": 1, "address": {"city": "a"}},
+                                    {"id": 2, "address": {"city": "a"}, "zip": "1"},
+                                    {"id": 3, "address": {"city": "a", "zip": "1"}})
+                self.assertEqual((status["parked"], self.altered()), (0, count))
+                self.doCleanups()
+
+    def test_a_field_that_the_jobs_version_has_removed_does_not_count(self) -> None:
+        self.start(ORDERS % (1, "") + 's:to("out", { format = "json" })')
+        self.registry.register("weights-value", without("fax"))
+        self.reload()
+        self.send(framed(self.id, encode(V1, {"id": 1, "kg": 1.5, "fax": "12"})))
+        self.assertEqual((len(self.published("out")), self.altered()), (1, 0))
+
+    def test_a_new_branch_of_a_oneof_is_reported_and_the_advice_restores_it(self) -> None:
+        proto = '''syntax = "proto3"; message Weight { int32 id = 1; Unit unit = 2; %s }
+            message Unit { oneof kind { int32 kg = 1; %s } }'''
+        with Server("--topic", "weights=1") as self.server:
+            def register(*fields: str) -> int:
+                body = {"schemaType": "PROTOBUF", "schema": proto % fields}
+                return int(Registry(self.server.registry).call(
+                    "POST", "/subjects/weights-value/versions", body)["id"])
+
+            register("", "")
+            file = self.server.file("job.lua", """job "scale" { edition = 5 }
+                from "weights" { schema = "weights-value" }
+                  :into(table "t" "id integer primary key, unit json")""")
+            deploy = "deploy", file, "--data", self.server.data
+            leat(*deploy)
+            newer = register("int32 site = 3;", "int32 lb = 2;")
+            status = self.send(framed(newer, bytes.fromhex("00 0801 12020805 1807")))
+            self.assertEqual(self.altered(), 0)
+            self.assertRegex(status["schema_note"], r"`leat deploy \S*job.lua` applies")
+            self.send(framed(newer, bytes.fromhex("00 0802 12021005")))
+            self.assertIn("--recompute", self.note(1)["why"])
+            leat(*deploy, "--recompute")
+            self.server.wait_job("scale", lambda j: "incomplete" not in j and not j["schema_note"])
+            self.assertEqual(self.sql("select unit from t where id = 2", 2), [('{"lb":5}',)])
+
     def test_only_values_that_the_job_reads_or_encodes_again_count(self) -> None:
         # The first record has a new `st`, and the other two have a new `address.kind`.
         for steps, count in (
