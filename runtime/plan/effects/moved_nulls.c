@@ -8,6 +8,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/expr/operand_fields.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_columns.h"
@@ -192,6 +193,22 @@ static struct bytes last_name(struct bytes path)
     return dot != NULL ? bytes_of(dot + 1, path.n - (size_t)(dot + 1 - path.p)) : path;
 }
 
+// Every node with a function is an input of a table's changes, whether or not it writes the table.
+static enum search_step step_to_values(const struct plan *p, struct plan_edge edge, void *from)
+{
+    if (edge.to->kind == NODE_CHANGES && edge.to->changes.table >= 0 &&
+        !plan_node_feeds(p, edge.from, edge.to->changes.table))
+        return SEARCH_SKIP;
+    return edge.from == from ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
+bool plan_values_reach(const struct plan *p, const struct plan_node *from,
+                       const struct plan_node *to)
+{
+    return from == to || (from < to && plan_search_upstream(p, to, step_to_values,
+                                                            &p->nodes[from - p->nodes]) != NULL);
+}
+
 // Follows a field that is at an unknown depth of the node's output.
 static void follow_name(struct place at)
 {
@@ -202,7 +219,7 @@ static void follow_name(struct place at)
     for (int i = from + 1; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
 
-        if (!plan_reaches(p, from, i) || at.walk->steps++ >= STEPS_MAX)
+        if (!plan_values_reach(p, at.node, n) || at.walk->steps++ >= STEPS_MAX)
             continue;
         reach_name((struct place){at.walk, n, name}, output_fields(n));
         for (size_t k = 0; k < n->effects->n_writes; k++) {

@@ -43,6 +43,9 @@ struct null_default {
 
 // Returns whether the field of a schema is nullable and has a default other than null.
 bool field_default_replaces_null(const struct field_tree *field);
+// Returns whether the values that leave `from` may reach `to`, directly or through a table.
+bool plan_values_reach(const struct plan *p, const struct plan_node *from,
+                       const struct plan_node *to);
 // Follows the field with this path from the node's output. BYTES_NULL stands for any field.
 struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path);
 // Does so for a field that the node leaves out, which also a field that is not nullable replaces.

@@ -81,7 +81,7 @@ static bool lint_moves(struct plan *p, int node)
         const struct field_tree *field;
 
         if (to->kind == NODE_SOURCE || plan_node_schema(to, 0) == NULL ||
-            plan_node_schema(to, 0)->subject == NULL || !plan_reaches(p, node, i))
+            plan_node_schema(to, 0)->subject == NULL || !plan_values_reach(p, &p->nodes[node], to))
             continue;
         field = defaulted_field(&p->nodes[node], &plan_node_schema(to, 0)->subject->schema->tree);
         has_warned |= field != NULL;

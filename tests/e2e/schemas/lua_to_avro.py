@@ -49,6 +49,23 @@ class Nulls(unittest.TestCase):
             self.run_on(body, "check", 0)
             self.run_on(body, "test", 0)
 
+    def test_only_an_output_that_the_function_feeds_is_named(self):
+        job = """job "j" {}
+            local t = table "t" [[ id integer primary key, owner text ]]
+            local s = from "in"
+            s:into(t)
+            s:map(function(v) return { id = v.id, owner = v.owner } end)%s
+            t:changelog():to("stored", { schema = "out-value" })"""
+        for rest, topic in ((':to("direct", { schema = "out-value" })', "direct"),
+                            (":into(t)", "stored")):
+            with tempfile.TemporaryDirectory() as folder:
+                Path(folder, "schemas").mkdir()
+                Path(folder, "schemas/out-value.avsc").write_text(json.dumps(TICKET))
+                Path(folder, "j.lua").write_text(job % rest)
+                said = leat("check", "j.lua", cwd=folder)
+            self.assertEqual([t for t in ("direct", "stored")
+                              if f'"{t}" gets the default' in said.out + said.err], [topic])
+
 
 class ComputedNulls(unittest.TestCase):
     TO = ':to("out", { schema = "out-value" })'
