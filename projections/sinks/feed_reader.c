@@ -46,6 +46,8 @@ static int add_target(struct job_feed *f, const struct postgres_target *t, struc
     struct feed_source *s = arena_alloc(&f->arena, sizeof *s);
     int rc = feed_source_describe(s, t, f->reader.db, &f->jf->ddl, &f->arena, e);
 
+    if (rc == 0)
+        feed_source_mark_explicit(s, f->jf->plan, &f->arena);
     if (rc != 0)
         return err_wrap(e, rc, "table %s", t->table);
     ARRAY_RESERVE(f->base.targets, f->cap_targets, (size_t)f->base.n_targets + 1);

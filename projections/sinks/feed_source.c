@@ -7,7 +7,9 @@
 #include "projections/tables/rows.h"
 #include "projections/views/view_tables.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_errors.h"
+#include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/timestamp.h"
 
 enum { TIME_SCALE_MILLIS = 3 };
@@ -219,6 +221,46 @@ int feed_source_describe(struct feed_source *out, const struct postgres_target *
         &(struct sql_request){
             .db = db, .ddl = ddl, .sql = bytes_str(sql), .names = ddl->n_materialized > 0},
         e);
+}
+
+// Tests whether the value is a copy of a table's column or of a field of an Avro record.
+static bool is_in_every_record(const struct lineage_origin *o)
+{
+    const struct plan_node *n = o->node;
+
+    if (o->derivation != DERIVED_COPY || bytes_is_null(o->field) || !bytes_is_null(o->leaf))
+        return false;
+    if (n->kind != NODE_SOURCE)
+        return n->kind == NODE_CHANGES;
+    return (n->source.postgres.address != NULL && n->source.changelog) ||
+           (n->source.schema.subject != NULL &&
+            n->source.schema.subject->schema->source.kind == SCHEMA_AVRO &&
+            type_member(n->source.schema.type, o->field) != NULL);
+}
+
+static bool is_explicit(const struct plan *p, const char *table, const char *column,
+                        struct arena *a)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (plan_postgres_append(n) == NULL || strcmp(plan_postgres_append(n)->table, table) != 0)
+            continue;
+
+        const struct lineage_origin *o = lineage_of_field(p, n, bytes_str(column), a);
+        if (o == NULL)
+            return false;
+        for (; o != NULL; o = o->next)
+            if (!is_in_every_record(o))
+                return false;
+    }
+    return true;
+}
+
+void feed_source_mark_explicit(struct feed_source *s, const struct plan *p, struct arena *a)
+{
+    struct feed_column *columns = (struct feed_column *)s->target.columns;
+
+    for (int i = 0; s->target.kind == FEED_APPEND && i < s->target.n_columns; i++)
+        columns[i].is_explicit = is_explicit(p, s->target.table, columns[i].name, a);
 }
 
 int feed_sources_check(const struct plan *p, struct db *db, const struct ddl *ddl, struct err *e)

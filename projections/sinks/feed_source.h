@@ -26,6 +26,8 @@ struct feed_source {
 // Describes a target. `db` must have the tables of `ddl`. All memory is in the arena.
 int feed_source_describe(struct feed_source *out, const struct postgres_target *t, struct db *db,
                          const struct ddl *ddl, struct arena *a, struct err *e) LEAT_CHECKED;
+// Sets feed_column.is_explicit in the columns of an append.
+void feed_source_mark_explicit(struct feed_source *s, const struct plan *p, struct arena *a);
 // Checks the types, keys and names of all the plan's targets. LEAT_ELOAD with the file and line.
 int feed_sources_check(const struct plan *p, struct db *db, const struct ddl *ddl,
                        struct err *e) LEAT_CHECKED;

@@ -52,6 +52,7 @@ struct feed_column {
     int precision;     // a decimal's digits; 0: any number
     int scale;         // the digits after the point of a decimal, or of a time's seconds
     bool key;          // for an append: the column gets the delivery's id
+    bool is_explicit;  // for an append: every record has the field, so a NULL is its value
     int key_index;     // for a part of a mirror's key: its index in feed_row.key
 };
 

@@ -138,6 +138,15 @@ class Tables(TableCase):
         self.expect("select count(*) from t where v is null", 2)
         self.assertEqual(re.findall(r"column (\w+) .* not its default", self.server.trace()), ["v"])
 
+    def test_a_null_that_every_record_has_a_field_for_is_not_reported(self) -> None:
+        self.start('local rows = table "rows" "id integer primary key, v text"\n'
+                   'from "in" :into(rows)\n'
+                   'rows:changes():postgres("bi", { table = "t", columns = "id integer, v text" })',
+                   "create table t (id int, v text default 'new')")
+        self.send({"id": 1, "v": None})
+        self.expect("select count(*) from t where v is null", 1)
+        self.assertNotIn("not its default", self.server.trace())
+
     def test_control_without_conversion_a_value_is_cut(self) -> None:
         self.start(APPEND, "create table t (id int, v varchar(2))", "postgres_trusts_types")
         self.send(put(1, "ab "))

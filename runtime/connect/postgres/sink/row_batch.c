@@ -84,8 +84,8 @@ static int convert_cells(struct row_batch *b, const struct target_table *t, stru
     return 0;
 }
 
-// Warns of an appended NULL in a column with a default. A job cannot tell a missing field from a
-// null, so the sink cannot choose between the two.
+// Warns of an appended NULL in a column with a default. Where records may lack the field, a job
+// cannot tell that from a null, so the sink cannot choose between the two.
 static void warn_of_defaults(struct row_batch *b, const struct target_table *t,
                              const struct feed_row *row)
 {

@@ -389,7 +389,8 @@ static int note_column(void *arg, const struct bytes *cells, int n, struct err *
             .modifier = (int)strtol((const char *)cells[MODIFIER].p, NULL, 10)};
         x->table->spellings[i] = spelling_of(&t->columns[i], &x->columns[i]);
         x->table->is_json[i] = is_json(&x->columns[i]);
-        x->table->has_default[i] = bytes_eq_str(cells[HAS_DEFAULT], "t");
+        x->table->has_default[i] =
+            bytes_eq_str(cells[HAS_DEFAULT], "t") && !t->columns[i].is_explicit;
         note_type(x, i, cells);
         x->table->identity = bytes_hash(cells[IDENTITY], x->table->identity);
         return 0;
