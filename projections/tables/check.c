@@ -13,6 +13,7 @@
 #include "projections/query/query_scans.h"
 #include "projections/query/routed_columns.h"
 #include "projections/sql/sql_prepare.h"
+#include "projections/sql/sql_tree.h"
 #include "projections/tables/stored_units.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_report.h"
@@ -287,28 +288,49 @@ static void warn_index(const struct plan *p, const struct jobindex *x, struct di
 
 // --- changelogs of materialized views ---
 
-// Warns if two rows of the view can get one record key, which does not show the type of a value.
-static void warn_untyped_key(const struct plan *p, const struct plan_node *changes,
-                             const struct jobtable *t, struct diagnostics *warnings)
+// Tests whether a result is the `key` of json_each or json_tree. The keys of an object are all
+// strings, and those of an array all integers.
+static bool is_json_key(const struct sql_select *s, int result)
 {
-    for (int i = 0; t->view != NULL && i < t->n_pk; i++) {
-        const struct column *c = &t->columns[t->pk[i]];
+    const struct sql_expr *x = s != NULL && s->n_parts == 1 && result < s->parts[0]->n_results
+                                   ? s->parts[0]->results[result].expr
+                                   : NULL;
 
-        if (c->type == LOGICAL_ANY)
-            warn_at(CODE("key-column-untyped"), warnings, p->file, changes->line,
-                    "view %s: key column %s has the type any, so %s() can give two rows one record "
-                    "key, as for 1 and '1': select and group by cast(... as text) or cast(... as "
-                    "integer)",
-                    t->name, c->name, plan_node_word(changes));
-    }
+    if (x == NULL || x->kind != EXPR_COLUMN || x->column < 0)
+        return false;
+    if (x->from->kind == FROM_FUNCTION)
+        return strcmp(x->from->columns[x->column], "key") == 0;
+    return x->from->kind == FROM_SELECT && is_json_key(x->from->select, x->column);
 }
 
-static void warn_view_changes(const struct plan *p, const struct ddl *d,
+// Warns if two rows of the view can get one record key, which does not show the type of a value.
+static void warn_untyped_key(struct db *db, const struct ddl *d, const struct plan *p,
+                             const struct plan_node *changes, struct diagnostics *warnings)
+{
+    const struct jobtable *t = &d->tables[changes->changes.table];
+    struct arena a = {0};
+
+    for (int i = 0; t->view != NULL && i < t->n_pk; i++) {
+        const struct column *c = &t->columns[t->pk[i]];
+        struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(t->view->plain_sql)};
+
+        if (c->type == LOGICAL_ANY && !is_json_key(sql_tree_parse_recursive(&q, &a), t->pk[i]))
+            warn_at(CODE("key-column-untyped"), warnings, p->file, changes->line,
+                    "view %s: key column %s has the type any, so %s() can give two rows one record "
+                    "key, as for 1 and '1': give the table's column a type, or select cast(... as "
+                    "text), group by the key, and put each other column into an aggregate, such "
+                    "as max()",
+                    t->name, c->name, plan_node_word(changes));
+    }
+    arena_deinit(&a);
+}
+
+static void warn_view_changes(struct db *db, const struct ddl *d, const struct plan *p,
                               struct diagnostics *warnings)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->kind == NODE_CHANGES && n->changes.table >= 0)
-            warn_untyped_key(p, n, &d->tables[n->changes.table], warnings);
+            warn_untyped_key(db, d, p, n, warnings);
 }
 
 // --- lookups of materialized views ---
@@ -370,7 +392,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct diagno
         for (int i = 0; i < d->n_indexes; i++)
             warn_index(p, &d->indexes[i], warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});
-        warn_view_changes(p, d, warnings);
+        warn_view_changes(db, d, p, warnings);
         warn_view_orders(p, d, warnings);
         view_warn_rereads(p, d, warnings);
         stored_units_warn(db, d, p, warnings);

@@ -64,6 +64,18 @@ class WithoutServer(unittest.TestCase):
         self.assertIn("key column k has the type any", self.run_on(job % "tag", "check"))
         self.run_on(job % "cast(tag as text)", "check", "--strict")
 
+    def test_the_key_of_a_json_element_has_one_type_and_the_advice_for_others_works(self) -> None:
+        job = """from "notes" :into(table "notes" [[ id text primary key, tag any, doc json ]])
+            view "parts" [[ %s ]] { materialized = true, key = { "id", "k" } } :changes():to "o" """
+        each = "select n.id, e.key as k, e.type from notes n, json_each(n.doc) e"
+        for select, warns in (
+                (each, False), (f"select * from ({each})", False),
+                ("select id, tag as k, doc from notes", True),
+                ("select id, cast(tag as text) as k, max(length(doc)) as size from notes "
+                 "group by id, k", False)):
+            said = self.run_on(job % select, "check")
+            self.assertEqual("has the type any" in said, warns, select)
+
     def test_explain_lists_the_stages(self) -> None:
         text = self.run_on(TABLES + CITIES, "explain")
         self.assertRegex(text, r"(?s)view cities .*row stage.*anchor +\w+.*index +items \(shop"
