@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/db/db_inspect.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 #include "runtime/base/buf.h"
@@ -104,5 +105,12 @@ int db_inspect_structure(struct db *db, struct err *e)
 
 const char *db_library_version(void)
 {
+#if defined(__aarch64__)
+    static thread_local char text[32];
+
+    (void)snprintf(text, sizeof text, "%s for ARM64", sqlite3_libversion());
+    return text;
+#else
     return sqlite3_libversion();
+#endif
 }

@@ -13,7 +13,8 @@ int db_inspect_open(struct db **out, const char *path, struct err *e) LEAT_CHECK
 int db_inspect_integrity(struct db *db, struct err *e) LEAT_CHECKED;
 // Like db_inspect_integrity, but does not compare indexes with their tables.
 int db_inspect_structure(struct db *db, struct err *e) LEAT_CHECKED;
-// Returns the version of the SQLite library that is loaded, such as "3.40.1".
+// Returns the version of the SQLite library that is loaded, such as "3.40.1" or "3.40.1 for ARM64".
+// The processor counts, because SQLite rounds floats and reads them from text with its long double.
 const char *db_library_version(void);
 
 #endif

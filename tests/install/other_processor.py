@@ -5,9 +5,12 @@ other's data. tests/install/arm64 runs this, with the builds in LEAT and LEAT_OT
 
 The job uses what processors do differently: multiplication with addition, conversions of extreme
 floats, bytes above 127, long double, and the C library's functions. Floats are compared as text.
+Only SQLite's own rounding and parsing may differ, in the last digit. So a job that moves to the
+other processor must recompute its views and indexes.
 """
 
 import json
+import math
 import os
 import random
 import sys
@@ -45,7 +48,7 @@ input:by "name":window { size = "1m" }:aggregate {
 }:into "windows"
 
 local rows = table "rows" [[ id integer primary key, name text, x real, y real, price text ]]
-  { index = { "round(x, 2)" } }
+  { index = { "round(x * y, 6)" } }
 input:select { "id", "name", "x", "y", "price" }:into(rows)
 
 view "totals" [[ select name, sum(x) as total, avg(x * y - 1) as mean from rows group by name ]]
@@ -57,6 +60,7 @@ view "computed" [[ select id, round(x, 2) as cents, round(x * y, 6) as product,
 """
 TOPICS = "expressions", "functions"
 TABLES = "windows", "rows", "totals", "computed"
+BY_SQLITE = ("computed", "product"), ("computed", "parsed")
 
 
 def records():
@@ -90,8 +94,7 @@ def run(data, batch):
     server = Server(data=data, settings=settings)
     server.args.append(server.file("j.lua", JOB))
     with server:
-        if batch:
-            server.produce("in", *batch)
+        server.produce("in", *batch)
         assert server.settled("j")["parked"] == 0, server.trace()
         texts = {}
         for topic in TOPICS:
@@ -106,30 +109,33 @@ class Processors(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        with using(BUILDS[1]):
-            cls.expected = run(f"{cls.directory}/expected", records())
+        cls.alone = {}
+        for i, build in enumerate(BUILDS):
+            with using(build):
+                cls.alone[build] = run(f"{cls.directory}/alone-{i}", records())
 
-    def assert_expected(self, results):
-        for name, expected in self.expected.items():
-            self.assertTrue(expected, name)
-            self.assertEqual(len(results[name]), len(expected), name)
-            for column in expected[0]:
-                pairs = zip(results[name], expected, strict=True)
-                differing = [(a, b) for a, b in pairs if a.get(column) != b.get(column)]
-                with self.subTest(f"{name}.{column}"):
-                    self.assertFalse(differing[:1], f"{len(differing)} rows differ")
+    def assert_equal_results(self, results, expected, inexact=()):
+        for name, rows in expected.items():
+            self.assertTrue(rows, name)
+            for actual, row in zip(results[name], rows, strict=True):
+                self.assertEqual(actual.keys(), row.keys())
+                for column, value in row.items():
+                    if (name, column) in inexact:
+                        delta = 2 * math.ulp(float(value))
+                        self.assertAlmostEqual(float(actual[column]), float(value), delta=delta)
+                    else:
+                        self.assertEqual(actual[column], value, (name, column, row))
 
     def test_the_results_are_equal(self):
-        self.assert_expected(run(f"{self.directory}/alone", records()))
+        self.assert_equal_results(*self.alone.values(), inexact=BY_SQLITE)
 
     def test_each_build_continues_the_data_of_the_other(self):
         for i, (first, second) in enumerate([BUILDS, BUILDS[::-1]]):
             data = f"{self.directory}/moved-{i}"
             with using(first):
                 run(data, records()[: RECORDS // 2])
-            with using(second):
-                leat("verify", data, "--records")
-                self.assert_expected(run(data, records()[RECORDS // 2 :]))
+            with using(second), self.subTest(second):
+                self.assert_equal_results(run(data, records()[RECORDS // 2 :]), self.alone[second])
                 leat("replay", "j", "--exact", "--data", data)
                 leat("verify", data, "--records")
 
