@@ -502,7 +502,7 @@ static const struct server_setting known[] = {
      .term = {"edition", "integer",
               .about = "The edition of jobs that declare none and have no stored data. The default "
                        "is 3. `--edition` overrides it.",
-              .example = "edition = 4"}},
+              .example = "edition = 5"}},
     {settings_read_bool, IN(strict_tests),
      .term = {"strict_tests", "boolean",
               .about = "Makes `leat test` in this directory fail on warnings, as `--strict` does.",

@@ -81,5 +81,5 @@ const char *edition_assumed_warning(const struct plan *p, struct arena *a)
                         "%s:%d: assuming edition %d, but the job's stored data may have another, "
                         "which matters here (%s): declare the edition that `leat plan` shows, or "
                         "edition = %d in a new job",
-                        p->file, p->line, p->edition, names, EDITION_STABLE);
+                        p->file, p->line, p->edition, names, EDITION_NEWEST);
 }

@@ -7,8 +7,7 @@
 enum {
     EDITION_OLDEST = 2,
     EDITION_DEFAULT = 3, // of a new job that declares none
-    EDITION_STABLE = 4,  // the newest whose meaning is fixed, and the one that messages recommend
-    EDITION_NEWEST = 5,  // open: it may gain rules until this release is published
+    EDITION_NEWEST = 5,  // closed, like all released editions: a further rule needs edition 6
 };
 
 // Where a job's edition comes from, in ascending precedence.

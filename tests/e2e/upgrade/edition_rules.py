@@ -221,6 +221,10 @@ class Rules(unittest.TestCase):
                             code=0 if holds else 1)
                     self.assertEqual(rule in noted_rules(job(body), edition), not follows)
 
+    def test_a_released_edition_gains_no_rule(self):
+        counts = {edition: list(SINCE.values()).count(edition) for edition in (3, 4, 5)}
+        self.assertEqual(counts, {3: 6, 4: 35, 5: 15})
+
     def test_each_rule_has_a_test_and_a_row_in_the_manual(self):
         self.assertEqual({case[0] for case in CASES} | set(ELSEWHERE), set(SINCE))
         for rule, script in ELSEWHERE.items():
@@ -555,9 +559,9 @@ class Rules(unittest.TestCase):
             self.assertNotIn(warning, run(command, job(body, settings="edition = 3")).err)
         self.assertEqual(run("check", 'job "j" {} from "in" :to "out"').err, "")
 
-    def test_the_open_edition_is_accepted_but_not_recommended(self):
+    def test_the_newest_edition_is_recommended(self):
         body = 'from "in" :select { "a" } :into(rows)'
-        self.assertIn("edition = 4 in a new job", run("check", job(body)).err)
+        self.assertIn("edition = 5 in a new job", run("check", job(body)).err)
         self.assertEqual(run("check", job(body, settings="edition = 5")).err, "")
         self.assertEqual(run("check", job(body), "--edition", 5).err, "")
 

@@ -21,7 +21,7 @@ LISTED = (GOLDEN / "formats.txt").read_text()
 CODE = "".join(path.read_text() for folder in ("runtime", "projections", "operators", "scripts")
                for path in (ROOT / folder).rglob("*.[ch]"))
 # For each released level, a digest of its versions. A later version needs a higher level.
-RELEASED = {1: "c214bbfdf296", 2: "6c7b46f78431"}
+RELEASED = {1: "c214bbfdf296", 2: "6c7b46f78431", 3: "81c585e80f9b"}
 
 
 def faults(table, listed, code):
@@ -53,12 +53,13 @@ class Formats(unittest.TestCase):
         def with_spool(level, line):
             return TABLE.replace("SPOOL, 3, 1", f"SPOOL, 4, {level}"), LISTED + line, CODE
 
-        for changed, fault in ((with_spool(3, ""), "not in formats.txt"),
+        for changed, fault in ((with_spool(4, ""), "not in formats.txt"),
                                (with_spool(0, "SPOOL 4 0 data"), "needs a level"),
                                (with_spool(1, "SPOOL 4 1 data"), "released level"),
                                (with_spool(2, "SPOOL 4 2 data"), "released level"),
-                               (with_spool(3, "SPOOL 4 3 rolling"), "no golden data"),
-                               (with_spool(3, "SPOOL 4 3 data"), "no writer"),
+                               (with_spool(3, "SPOOL 4 3 data"), "released level"),
+                               (with_spool(4, "SPOOL 4 4 rolling"), "no golden data"),
+                               (with_spool(4, "SPOOL 4 4 data"), "no writer"),
                                ((TABLE, LISTED, CODE + "#define NEW_FORMAT 1"), "without a row")):
             self.assertIn(fault, " ".join(faults(*changed)))
 
