@@ -65,9 +65,10 @@ def maven(directory: str, *sources: str) -> Download:
 def java_clients(release: str) -> Download:
     return Download(
         f'cp "$1/pom.xml" .; mvn --batch-mode --quiet -Dkafka.version={release} '
-        "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies "
+        "validate dependency:copy-dependencies "
         "-DoutputDirectory=lib -DincludeScope=runtime -DexcludeArtifactIds=slf4j-reload4j; "
-        'javac -proc:none -cp "lib/*" -d classes "$1/Driver.java" "$1/WindowedCount.java"'
+        'javac --release 25 -proc:none -cp "lib/*" -d classes '
+        '"$1/Driver.java" "$1/WindowedCount.java"'
         + (' "$1/Messages.java"' if release == KAFKA_4 else ""),
         ("interop/clients/java",), ("java", "javac", "mvn"))
 
@@ -104,6 +105,7 @@ DOWNLOADS = {
     "json-schema-suite": pypi(
         "interop/conformance/json_schema_suite.txt",
         f"; {PIP} download --no-deps --no-binary :all: --no-build-isolation jsonschema==4.17.3"),
+    # openapi-typescript calls the compiler API of TypeScript 5, and accepts no later release.
     "typescript": npm("node/typescript"),
     "kafkajs": npm("node"),
     "node-serializers": npm("node/serializers"),

@@ -12,15 +12,26 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.1</version>
+      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version>
     </dependency>
   </dependencies>
   <build>
     <sourceDirectory>java</sourceDirectory>
     <plugins>
-      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version></plugin>
       <plugin>
-        <artifactId>maven-dependency-plugin</artifactId><version>3.6.1</version>
+        <artifactId>maven-enforcer-plugin</artifactId><version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version></plugin>
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>
