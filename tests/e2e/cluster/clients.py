@@ -41,10 +41,10 @@ BOTH = ("classic", "consumer")
 MIXED = ("commit", "commit", "commit", "abort")
 CLIENTS = {
     "kcat": (partial(libraries.kcat, True), BOTH, ("commit",)),
-    "librdkafka": (partial(libraries.python, "drive_confluent.py", True), BOTH, MIXED),
+    "librdkafka": (partial(libraries.python, "drive_confluent.py"), BOTH, MIXED),
     "java": (partial(libraries.java, libraries.KAFKA_4, "Driver"), BOTH, MIXED),
     "franz-go": (partial(libraries.go, "franz"), BOTH, MIXED),
-    "kafka-python": (partial(libraries.python, "drive_kafka_python.py", True), ("classic",), ()),
+    "kafka-python": (partial(libraries.python, "drive_kafka_python.py"), ("classic",), ()),
 }
 TOOLS = {**CLASSES, "acls": "AclCommand"}
 SECURED = """return {

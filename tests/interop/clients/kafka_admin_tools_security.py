@@ -17,7 +17,7 @@ from tests.support.raw_kafka import batch
 from tests.support.secured_server import SecuredServer, password_of
 from tests.support.server import main
 
-CLASSES = {"acls": "org.apache.kafka.tools.AclCommand", "configs": "kafka.admin.ConfigCommand"}
+CLASSES = {"acls": "AclCommand", "configs": "ConfigCommand"}
 PROPERTIES = """security.protocol=SASL_SSL
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
@@ -38,7 +38,8 @@ class Tools(unittest.TestCase):
         name, *words = line.split()
         text = PROPERTIES.format(user=user, password=password_of(user), ca=self.server.ca)
         words += ["--command-config", self.server.secret_file("java.properties", text)]
-        command = java(CLASSES[name], "--bootstrap-server", self.server.address, *words)
+        command = java(f"org.apache.kafka.tools.{CLASSES[name]}",
+                       "--bootstrap-server", self.server.address, *words)
         done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr

@@ -86,7 +86,7 @@ CLIENTS = {
     "kcat-debian": ("kcat", partial(commands.kcat, False), LIBRDKAFKA),
     "confluent": (
         "confluent-kafka",
-        partial(commands.python, "drive_confluent.py", True),
+        partial(commands.python, "drive_confluent.py"),
         LIBRDKAFKA,
     ),
     "confluent-debian": (
@@ -98,7 +98,7 @@ CLIENTS = {
     "node-rdkafka-debian": ("node-rdkafka", partial(commands.node_rdkafka, False), NODE_RDKAFKA),
     "kafka-python": (
         "kafka-python",
-        partial(commands.python, "drive_kafka_python.py", True),
+        partial(commands.python, "drive_kafka_python.py"),
         KAFKA_PYTHON,
     ),
     "kafka-python-debian": (

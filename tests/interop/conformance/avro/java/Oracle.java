@@ -113,7 +113,10 @@ public class Oracle {
     }
 
     static Object read(Schema writer, Schema reader, byte[] bytes) throws IOException {
-        BinaryDecoder in = DecoderFactory.get().binaryDecoder(bytes, null);
+        // The stream hides the length. The library would check it against the size of an array's
+        // items in the reader's schema, and so reject valid floats that are read as doubles.
+        var stream = new BufferedInputStream(new ByteArrayInputStream(bytes));
+        BinaryDecoder in = DecoderFactory.get().binaryDecoder(stream, null);
         Object datum = new GenericDatumReader<>(writer, reader).read(null, in);
 
         if (writer == reader && !in.isEnd())
