@@ -201,6 +201,10 @@ class WithPostgres(unittest.TestCase):
     def test_a_spool_recognizes_a_restored_server(self) -> None:
         check_entries(self, entries.Landmark, entries.RolledBack)
 
+    def test_a_spool_remembers_its_snapshots(self) -> None:
+        check_entries(self, entries.TimeFields, entries.SnapshotEnd, entries.MissedChanges,
+                      entries.LostChanges)
+
     def test_control_bytes_in_an_old_version_give_a_key_two_rows(self) -> None:
         with self.assertRaisesRegex(AssertionError, "01 FFFE.*41513D3D"):
             pipelines.check_capture(folders.HERE / "capture-1.tar.gz",

@@ -1330,6 +1330,242 @@ view "v" "select id, cast(opens as time) as at from t" { materialized = true, ke
                 assert ("has new rules" in s.trace()) == (hours == 2), s.trace()
 
 
+class KeptValue(Entry):
+    """A replay knows which of two results of a :flatmap was skipped in an earlier version."""
+    archive = "kept"
+    file = "2.db"
+    version = 2
+    job = """from "a" :by "'x'" :flatmap(function() return { { n = 1 }, { n = 200 } } end) :sort()
+  :map(function(v) assert(v.n < 1000) return v end) :into(table "t" "n integer primary key")"""
+    # What remains is the method without the flag for a hash, and no class.
+    removal = "update _leat_journal set content = x'0200' where kind = 'keep'"
+
+    def leave(self) -> None:
+        with self.server(self.job.replace("1000", "10"), 1) as s:
+            send(s, "a", {})
+            s.wait_job("j", lambda job: job["parked"] == 1)
+            leat("dlq", "skip", "j", "1", "--reason", "x", "--data", self.data)
+            s.settled("j")
+            s.file("job.lua", HEAD % 2 + self.job)
+            leat("switch", "j", "--accept", "--data", self.data)
+
+    def check(self) -> None:
+        done = leat("replay", "j", "--exact", "--data", self.data, code=None)
+        assert "reproduces its stored rows" in done.out, done
+
+
+class FiredTimer(Entry):
+    """A record is late because an earlier run has fired a timer that it could have changed."""
+    archive = "horizons"
+    source = 'local a = from "a" { time = "at", idle = false } :by "id"\n'
+    job = source + """a:process { timer = function() return {} end,
+  on = function(_, ctx) ctx:timer("t", ctx.time + dur "10m") end } :to "out" """
+    removal = "delete from _leat_numbers where name glob 'emitted:*'"
+    earlier, late = "a0 b12", "a5"
+
+    def send(self, s: Server, records: str) -> None:
+        """Sends records with a key and a time in minutes, such as "a5". A capital is marked."""
+        send(s, "a", *({"id": x[0].lower(), "at": T0 + int(x[1:]) * 60000, "marked": x[0].isupper()}
+                       for x in records.split()))
+
+    def leave(self) -> None:
+        with self.server() as s:
+            self.send(s, self.earlier)
+            assert s.job("j")["late"] == 0
+
+    def check(self) -> None:
+        with self.server() as s:
+            self.send(s, self.late)
+        assert self.sql("select count(*) from _leat_late") == [(1,)], "the record is not late"
+
+
+class OldestState(FiredTimer):
+    """A record is late because its key's state has expired."""
+    job = FiredTimer.source + 'a:lag({ before = "at" }, { ttl = "10m" }) :to "out"'
+    removal = "delete from _leat_numbers where name glob 'oldest:*'"
+
+
+class RenewedState(OldestState):
+    """A record is late because its key's state has expired and begun again."""
+    removal = "delete from _leat_numbers where name glob 'renewed:*'"
+    earlier = "a0 a12"
+
+
+class OldestPartner(FiredTimer):
+    """A record is late because its partner on the right side of a join has expired."""
+    job = FiredTimer.source + """a:where "not marked"
+  :join(a:where "marked", { as = "r", within = { "-10m", "10m" } }) :to "out" """
+    removal = "delete from _leat_numbers where name glob 'oldest-right:*'"
+    earlier, late = "A0 B12", "a9"
+
+
+class ExpiredRow(FiredTimer):
+    """A lookup is late because it misses a row that a table's ttl has deleted."""
+    job = FiredTimer.source + """local r = table "r" "id text primary key, at time"
+  { ttl = "10m after at" }
+a:where "not marked" :into(r)
+a:where "marked" :join(r, { on = "id", as = "r" }) :to "out" """
+    removal = "delete from _leat_numbers where name glob 'rows-expired:*'"
+    late = "A5"
+
+
+class ProcessedSample(FiredTimer):
+    """The slot of a sample shows that its late record was processed."""
+    removal = "update _leat_late set slot = slot % 100"
+
+    def leave(self) -> None:
+        with self.server() as s:
+            self.send(s, f"{self.earlier} {self.late}")
+
+    def check(self) -> None:
+        with self.server() as s:
+            s.settled("j")
+            found = s.get("/v1/jobs/j/late").json["items"]
+            assert [(x["offset"], x["outcome"]) for x in found] == [(2, "processed")], found
+
+
+class UncheckedLate(ProcessedSample):
+    """The status counts a late record that the checks of edition 4 leave out."""
+    removal = "delete from _leat_numbers where name = 'late-unchecked'"
+
+    def check(self) -> None:
+        with self.server() as s:
+            assert s.settled("j")["late"] == 1, "it is not counted"
+
+
+class KeepsParked(Entry):
+    """A build that has kept the running version's parked records does not start over."""
+    archive = "kept"
+    file = "2.db"
+    rows = """from "a" :map(function(v) assert(v.n < %d) return v end) :to "out" """
+    version, job = 2, rows % 1000
+    removal = "delete from _leat_numbers where name = 'compared:keeps-parked'"
+
+    def leave(self) -> None:
+        with self.server(self.rows % 10, 1) as s:
+            send(s, "a", {"n": 1}, {"n": 200})
+            s.file("job.lua", HEAD % 2 + self.job)
+            leat("switch", "j", "--hold", "--data", self.data, code=None)
+        assert self.sql("select tries from _leat_parked", self.file) == [(0,)]
+
+    def check(self) -> None:
+        with self.server() as s:
+            leat("switch", "j", "--accept", "--data", self.data)
+            assert published(s, "n", 200) == [1, 200]
+            assert "an earlier release has begun the build" not in s.trace(), s.trace()
+
+
+class TimeFields(Entry):
+    """The stored rows of a captured table have times, which are not ordered as strings."""
+    archive = "snapshots"
+    file = "postgres.db"
+    head = HEAD.replace("edition = 4", "edition = 5")
+    job = """from.table { postgres = "env:APP", table = "t" }
+  :by "'x'" :aggregate { last = max "at" } :into "t" """
+    # Without the note, the job would wait for PostgreSQL to name the types.
+    removal = """update notes set text = replace(text, '["at"]', '') where name = 'time fields 1'"""
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql("""create table t (id int primary key, at timestamptz);
+                insert into t values (1, '2026-01-01 10:00Z'), (2, '2026-01-01 10:00:00.5Z')""")
+            for commit in range(1, 10):  # until the spool has the rows, which the job has not read
+                fail = f"pg_after_commit=kill@{commit}"
+                with closing(self.server(APP=app.url, LEAT_FAIL=fail)) as s:
+                    s.launch()
+                    assert s.process.wait(60) == -signal.SIGKILL
+                if self.sql("select 1 from records", self.file):
+                    break
+        assert not self.sql("select 1 from t")
+
+    def check(self) -> None:
+        with self.server(APP=f"host={self.data}"):
+            until("both are read", lambda: self.sql("select 1 from _leat_offsets where next = 3"))
+        assert self.sql("select last from t") == [("2026-01-01T10:00:00.500000Z",)]
+
+
+class MissedChanges(Entry):
+    """A captured table's next snapshot reports the changes that were lost with a slot."""
+    archive = "snapshots"
+    file = "postgres.db"
+    job = """from.table { postgres = "env:APP", table = "t" } :to "out" """
+    table = "create table t (id int primary key, n int); insert into t values (1, 0)"
+    note = "table t: gap"
+    removal = "update notes set text = '' where name = 'table t: gap'"
+    fail = "pg_first_row=kill@1"
+
+    def read_and_stop(self, s: Server, app: Session) -> None:
+        published(s, "n", 0)
+        s.terminate()
+        until("the slot is free",
+              lambda: not app.sql("select from pg_replication_slots where active"))
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.table)
+            with self.server(APP=app.url) as s:
+                self.read_and_stop(s, app)
+            app.sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots")
+            with closing(self.server(APP=app.url, LEAT_FAIL=self.fail)) as s:
+                s.launch()
+                until("the note is stored", self.stored_note)
+
+    def stored_note(self) -> object:
+        return self.sql(f"select max(text) from notes where name = '{self.note}'", self.file)[0][0]
+
+    def check(self) -> None:
+        # The archive has no PostgreSQL, so its note goes into the spool of a job on another.
+        text = self.stored_note()
+        shutil.rmtree(self.data)
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.table)
+            with self.server(APP=app.url) as s:
+                self.read_and_stop(s, app)
+                self.sql(f"update notes set text = '{text}' where name = '{self.note}'", self.file)
+                app.sql("alter table t add more int default 7")
+                s.start()
+                until("the snapshot", lambda: s.consume("out")[-1].get("more") == 7)
+        assert self.sql("select 1 from _leat_numbers where name glob 'missed *'"), "none is lost"
+
+
+class LostChanges(MissedChanges):
+    """A spool knows up to which version of the job a captured table has missed changes."""
+    note = "table t: lost rows"
+    removal = "update notes set text = '' where name = 'table t: lost rows'"
+    fail = ""
+
+
+class SnapshotEnd(MissedChanges):
+    """A job applies a snapshot in one commit with the changes that precede it."""
+    head = HEAD.replace(" }", ", commit = { records = 1 } }")
+    job = """from.table { postgres = "env:APP", table = "t" }
+  :into(table "t" "id integer primary key, n integer")
+view "v" "select id, n from t" { materialized = true, key = "id" } :changes() :to "out" """
+    note = "table t: snapshot"
+    removal = "update notes set text = '' where name = 'table t: snapshot'"
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.table)
+            with self.server(APP=app.url) as s:
+                self.read_and_stop(s, app)
+            app.sql("update t set n = 1")
+            app.sql("alter table t alter n type bigint using 2")
+            with closing(self.server(APP=app.url, LEAT_FAIL="pg_after_commit=kill@4")) as s:
+                s.launch()
+                assert s.process.wait(60) == -signal.SIGKILL
+        assert str(self.stored_note()).split()[1] == "4", self.stored_note()
+        assert self.sql("select n from t") == [(0,)]
+
+    def check(self) -> None:
+        with self.server(APP=f"host={self.data}") as s:
+            assert published(s, "n", 2) == [0, 2], "half a migration is published"
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
                     Identified, FormerShards, MissedRows, ByRow, ReplacedInput,
                     ViewCorrections, MutedTimer, FiredInShadow, RestoreDecision,
@@ -1339,7 +1575,9 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
                     JournalBlocks, PausedCommit, Erasures, KeptRow, KeptField, IncompleteTrial,
                     PurgedPast, FormerOutputs, ZeroByteKeys, AlteredValues, JoinedTime,
-                    UnappliedErasures, Anchor, ZoneRules, CorrectingCommit)
+                    UnappliedErasures, Anchor, ZoneRules, CorrectingCommit, KeptValue, FiredTimer,
+                    OldestState, RenewedState, OldestPartner, ExpiredRow, ProcessedSample,
+                    UncheckedLate, KeepsParked)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
@@ -1354,7 +1592,8 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         for kind in (*WITHOUT_POSTGRES, SpentRequests, OutboxIds, LostRows, IdSample, IdRanges,
-                     PurgedSpool, Landmark, RolledBack):
+                     PurgedSpool, Landmark, RolledBack, TimeFields, MissedChanges, LostChanges,
+                     SnapshotEnd):
             if kind.archive == name:
                 kind(folder).leave()
         pack(folder, f"entries-{name}")
