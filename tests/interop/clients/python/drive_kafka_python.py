@@ -63,6 +63,10 @@ class KafkaPython:
             topic, **self.common, group_id=group, auto_offset_reset="earliest",
             enable_auto_commit=commits == "auto", auto_commit_interval_ms=200,
             heartbeat_interval_ms=300, **({} if OLD else {"isolation_level": isolation}))
+        # Without the topic's metadata, version 3.0 gets no partitions and joins again. If that
+        # takes longer than one poll, it never applies the second assignment.
+        if not OLD:
+            self.reader.partitions_for_topic(topic)
 
     def poll(self) -> list[str]:
         return [worded(r.partition, r.offset, r.key, r.value, r.headers)

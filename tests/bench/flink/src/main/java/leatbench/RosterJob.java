@@ -43,7 +43,8 @@ public final class RosterJob {
             ", 'sink.buffer-flush.max-rows' = '100000', 'sink.buffer-flush.interval' = '100ms'"));
         sql.createStatementSet()
             .addInsertSql("insert into roster select p.id, started(p.name), t.name"
-                + " from people p left join teams t on t.id = p.team")
+                + " from people p left join teams t on t.id = p.team"
+                + " on conflict do deduplicate") // the planner cannot derive that id is unique
             .attachAsDataStream();
     }
 }
