@@ -87,13 +87,7 @@ void pending_report_objections(const struct pending_report *r, const char *from,
         if (lost > 0)
             warn_in(CODE("switch-pending-lost"), out, "%lld %s%s of %s would be lost", lost,
                     kinds[k].noun, plural(lost), from);
-        if (unsure > 0 && k == PENDING_RECORD)
-            warn_in(CODE("switch-pending-not-repeated"), out,
-                    "it has %lld pending buffered record%s that %s has already passed on or "
-                    "never had (use --accept: these then change state, tables and published rows, "
-                    "and are not published again)",
-                    COUNTED(unsure), from);
-        else if (unsure > 0)
+        if (unsure > 0)
             warn_in(CODE("switch-pending-not-repeated"), out,
                     "it has %lld pending %s%s that %s has already acted on or never had "
                     "(after --accept, these change state and tables, but publish and deliver "
