@@ -79,10 +79,13 @@ void path_overlaps_warn_of_routes(const struct plan *p, const struct http_route 
         while (*r != NULL && !hides_route(q->path, *r))
             r++;
         if (*r != NULL)
-            warn_at(CODE("paths-overlap"), list, p->file, q->line,
-                    "query %s hides the server's route GET %s, which leat's commands, the console "
-                    "or health checks may need: change the query's path",
-                    q->name, (*r)->path);
+            (void)diagnostic_report(
+                CODE("paths-overlap"),
+                (struct diagnostic_place){
+                    .about.job = p->job, .list = list, .file = p->file, .line = q->line},
+                "query %s hides the server's route GET %s, which leat's commands, the console or "
+                "health checks may need: change the query's path",
+                q->name, (*r)->path);
     }
 }
 

@@ -115,7 +115,8 @@ void rerun_add_notes(struct replay_session *p, const struct rerun *r)
     if (r->overrun > 0)
         replay_note(p, REPLAY_BASIS,
                     "%lld commit%s left due windows, timers or changes of views to later commits, "
-                    "for lack of memory. The replay ran them in an earlier commit, with its clock.",
+                    "for lack of memory or in a repair. The replay ran them in an earlier commit, "
+                    "with its clock.",
                     COUNTED(r->overrun));
     if (p->file.code_from > p->base.end.commit)
         replay_note(p, REPLAY_BASIS,

@@ -148,13 +148,13 @@ enum language_rule {
     // `list-entry-ignored`.
     RULE_WHOLE_LISTS,
     // Rule `constant-times`: Examples are `time(2026)` and `time(202603)`. Write
-    // `time'2026-01-01'` instead.
+    // `time'2026-01-01'` instead. This concerns expressions, and not calls in Lua.
     RULE_CONSTANT_TIMES,
     // Rule `server-paths`: Without the rule, a query that hides a route is reported as
     // `paths-overlap`.
     RULE_SERVER_PATHS,
     // Rule `computed-modifiers`: `days || ' days'` is accepted. For a column that has a whole
-    // modifier, write `'' || period`.
+    // modifier, write `'' || period`. A named query is reported as `sql-rejected`.
     RULE_COMPUTED_MODIFIERS,
     EDITION_RULES
 };

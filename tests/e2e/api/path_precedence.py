@@ -93,7 +93,7 @@ class Paths(unittest.TestCase):
 
         server = self.start(Server(), job("a", ["/v1/jobs", "/v1/orders"], [QUERY]))
         self.assertEqual(server.get("/v1/jobs").json["path"], "/v1/jobs")
-        self.assertEqual(re.findall(r"query (\w+) hides the server", server.trace()), ["q0"])
+        self.assertEqual(re.findall(r" a: .*query (\w+) hides the server", server.trace()), ["q0"])
         routes = [re.sub(r"\{\w+\}", "x", path)
                   for path, verbs in server.get("/openapi.json").json["paths"].items()
                   if "x-leat-scope" in verbs.get("get", {})]
