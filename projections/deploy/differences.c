@@ -487,11 +487,15 @@ static void find_list(struct finding *f, const struct list *l)
 static void find_settings(struct finding *f)
 {
     static const char *const members[] = {"errors", "commit", "rebuild"};
+    // What only the edition has changed is part of the difference that find_edition adds.
+    bool has_same_rule = edition_has(f->was->edition, RULE_SCHEMA_LOCKS) ==
+                         edition_has(f->is->edition, RULE_SCHEMA_LOCKS);
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         struct value was = json_get(&f->was->whole, members[i], f->arena),
                      is = json_get(&f->is->whole, members[i], f->arena);
-        const char *text = settings_text(f->arena, NULL, &was, &is, SETTINGS_MEANING);
+        const char *text = settings_text(f->arena, NULL, &was, &is,
+                                         has_same_rule ? SETTINGS_MEANING : SETTINGS_OWN);
         if (text[0] && !value_is_nil(&was))
             list_differs(f, &(struct list){members[i], "job"}, members[i], text, &was,
                          &is);

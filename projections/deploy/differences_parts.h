@@ -35,6 +35,7 @@ enum settings {
     SETTINGS_MEANING,
     SETTINGS_FIRST, // like SETTINGS_MEANING, but shows only the first difference
     SETTINGS_TEXTS, // like SETTINGS_MEANING, but all functions count as equal
+    SETTINGS_OWN,   // like SETTINGS_MEANING, but without park_all, which an edition may set
     SETTINGS_TIMING
 };
 const char *settings_text(struct arena *a, const struct setting *table, const struct value *was,

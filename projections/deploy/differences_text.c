@@ -22,6 +22,7 @@ struct wording {
     struct buf out;
     int n;      // differences so far
     bool texts; // functions count as equal
+    bool skips_park_all;
     int shown_max;
     bool in_aggregates; // the list at hand has aggregate functions: [name, function, arguments...]
 };
@@ -48,6 +49,12 @@ static bool is_bookkeeping(struct bytes name)
                                         "body",   "name", "aggregate",   "writes", NULL};
 
     return in_list(names, name);
+}
+
+static bool is_skipped(const struct wording *w, struct bytes name)
+{
+    return is_bookkeeping(name) || is_timing(w, name) ||
+           (w->skips_park_all && bytes_eq_str(name, "park_all"));
 }
 
 // Part of the structure that nobody wrote.
@@ -341,15 +348,14 @@ static void compare_objects(struct wording *w, const char *label, const struct v
 
     value_iter_init(&it, is, w->arena);
     while (value_iter_next(&it, &name, &v, NULL) == 1) {
-        if (is_bookkeeping(name) || is_timing(w, name))
+        if (is_skipped(w, name))
             continue;
         if (value_member(was, name, w->arena, &other, NULL) == 0)
             compare_member(w, label, name, &other, &v);
     }
     value_iter_init(&it, was, w->arena);
     while (value_iter_next(&it, &name, &v, NULL) == 1) {
-        if (is_bookkeeping(name) || is_timing(w, name) ||
-            value_member(is, name, w->arena, &other, NULL) != 0)
+        if (is_skipped(w, name) || value_member(is, name, w->arena, &other, NULL) != 0)
             continue;
         if (other.type == VALUE_MISSING)
             compare_member(w, label, name, &v, &other);
@@ -410,6 +416,7 @@ const char *settings_text(struct arena *a, const struct setting *table, const st
     struct wording w = {.arena = a,
                         .table = table,
                         .texts = which == SETTINGS_TEXTS,
+                        .skips_park_all = which == SETTINGS_OWN,
                         .shown_max = which == SETTINGS_FIRST ? 1 : SHOWN_MAX};
     const char *text;
 
