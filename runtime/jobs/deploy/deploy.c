@@ -13,7 +13,8 @@
 //
 // A rollback takes the code that the running one has replaced. If that has run in a database which
 // is still kept and can catch up, the method is METHOD_BACK. Otherwise it is deployed as an edit.
-// During a build, a rollback takes the running code.
+// During a build, a rollback takes the running code. The same source again, as with --recompute or
+// newer schemas, replaces nothing, and so adds no step to the history.
 #include "runtime/jobs/deploy/deploy.h"
 
 #include <string.h>
@@ -385,6 +386,11 @@ static int decide_code(struct shard_state *s, struct deployment *out, struct err
     }
     int rc = decide_edit(
         s, code, is_same_source ? script_code_item(s->running, CODE_EARLIER) : s->running, out, e);
+    if (rc == 0 && is_same_source) {
+        buf_append_str(&out->verdict.effects,
+                       "the code is unchanged, so `leat rollback` does not undo this, but the last "
+                       "change of the code\n");
+    }
     if (rc == 0 && is_same_source && r->is_unattended && out->verdict.method != METHOD_IN_PLACE) {
         warn_job(CODE("not-reloaded"), plan_instance(r->plan),
                  "continuing with the schemas of the last run, since the newest ones change stored "
