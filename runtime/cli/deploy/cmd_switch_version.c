@@ -147,18 +147,23 @@ static void print_comparison(struct api_client *r, struct value rebuild)
         print_table(r, tables.items[i], from, to);
 }
 
-// Prints why a switch waits, a line for each objection.
+// Prints a line for each objection, which the switch waits for or a user has accepted.
 static void print_objections(struct api_client *r, const char *name, struct value rebuild)
 {
     struct value_array all = api_client_array(r, &rebuild, "diagnostics");
+    bool waits = strcmp(api_client_text(r, &rebuild, "state"), "held") == 0;
 
-    terminal_printf(stdout, "%s: version %lld is ready and waits for `leat %s %s --accept`:\n",
-                    name, number(r, rebuild, "to"), api_client_text(r, &rebuild, "order"),
-                    api_client_text(r, &r->root, "job"));
+    if (waits)
+        terminal_printf(stdout, "%s: version %lld is ready and waits for `leat %s %s --accept`:\n",
+                        name, number(r, rebuild, "to"), api_client_text(r, &rebuild, "order"),
+                        api_client_text(r, &r->root, "job"));
+    else
+        terminal_printf(stdout, "%s: %s\n", name, api_client_text(r, &rebuild, "sentence"));
     for (size_t i = 0; i < all.n; i++)
-        terminal_printf(stdout, "  %s [%s]\n", api_client_text(r, &all.items[i], "message"),
+        terminal_printf(stdout, "  %s%s [%s]\n",
+                        waits ? "" : "accepted: ", api_client_text(r, &all.items[i], "message"),
                         api_client_text(r, &all.items[i], "code"));
-    if (api_client_text(r, &rebuild, "remark")[0] != 0)
+    if (waits && api_client_text(r, &rebuild, "remark")[0] != 0)
         terminal_printf(stdout, "  %s\n", api_client_text(r, &rebuild, "remark"));
 }
 
@@ -450,7 +455,9 @@ const struct command command_switch = {
                "The shards of a job switch together. The command also shows what becomes of "
                "pending timers, deadlines and sorted records.\n\n"
                "An edited file of edition 5 without `version` is deployed as by `leat reload`. "
-               "--accept then answers only a question that has been asked already.",
+               "--accept then answers only a question that has been asked already. If `leat "
+               "deploy` or `leat rollback` has replaced the file's code since it was saved, and "
+               "nothing is being built, the command fails: `leat reload` deploys such a file.",
     .examples = "  leat switch orders\n"
                 "  leat switch orders --hold\n"
                 "  leat switch orders --accept",
@@ -470,7 +477,8 @@ const struct command command_rollback = {
     .summary = "undo a job's last deployment",
     .details = "A job of edition 5 without `version` gets the code that it had before its last "
                "deployment, as by `leat deploy`, and each further rollback undoes one more. A "
-               "deploy token may do that.\n\n"
+               "deploy token may do that. Deploying the same code again, even with --recompute, "
+               "does not count as a deployment.\n\n"
                "For a job with `version`, the previous version catches up in shadow mode and takes "
                "over again. Published "
                "records are not withdrawn. Its code is stored in its job database, which is kept "

@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "runtime/jobs/deploy/deploy_preview.h"
 #include "runtime/jobs/deploy/job_versions.h"
 #include "runtime/jobs/erasure/purge_run.h"
 #include "runtime/server/deploy/automatic.h"
@@ -446,6 +447,31 @@ int deploy_clear_declined(struct server *s, size_t i, struct err *e)
     return roles.of[JOB_RUNS] != 0 ? job_roles_write(s->config.data_dir, instance, &roles, e) : 0;
 }
 
+// Checks the file of an automatic job, whose last deployment has come after that file was saved.
+// Other code in it may be outdated, so it is refused rather than deployed. Returns 1 if the file
+// names the version `declined`, to which a switch rolls forward.
+static int check_overridden_file(struct server *s, size_t i, int declined, struct err *e)
+{
+    const struct deployed_job *job = deployed_job_of_slot(s, i);
+    const struct hosted_job *j = s->jobs[i];
+
+    // The switch is for the build, or another process has deployed its own file.
+    if (rebuild_is_active(j->rebuild) || job->file == NULL ||
+        (failover_hosts(s, i) && !job->shards[j->shard].is_remote))
+        return 0;
+    struct plan *p = preview_load(job->file, &s->config.script, e);
+    int rc = p != NULL ? !p->is_automatic && p->version == declined : LEAT_ELOAD;
+    // Shard 0 is asked first, and the others may have switched with it since.
+    if (rc == 0 && j->shard == 0 &&
+        script_code_digest(p->code, false) != script_code_digest(j->plan->code, false))
+        rc = err_set(e, LEAT_EINVAL,
+                     "nothing is being built, and the last deployment or rollback has overridden "
+                     "%s: `leat reload %s` deploys that file",
+                     job->file, j->plan->job);
+    plan_free(p);
+    return rc;
+}
+
 int server_go_forward(struct server *s, size_t i, struct err *e)
 {
     struct hosted_job *j = s->jobs[i];
@@ -463,8 +489,12 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
     bool replicated = failover_hosts(s, i); // the deployed code then stands for the job file
     bool saved = !replicated && j->loaded != watch_state(j->file);
     // Only a deployment begins an automatic build, and server_deploy_file has seen to an edit.
-    if (server_newest_plan(j)->is_automatic && (!saved || names_version(s, j->file, 0)))
-        return 0;
+    if (server_newest_plan(j)->is_automatic && (!saved || names_version(s, j->file, 0))) {
+        int rolls_forward = check_overridden_file(s, i, roles.declined, e);
+
+        if (rolls_forward <= 0)
+            return rolls_forward;
+    }
     // An earlier rollback or refusal is no reason to restart the build of the wanted version.
     bool current = rebuild_is_active(j->rebuild) || (roles.declined == 0 && j->note[0] == 0);
     if (current && !saved && !rebuild_is_rollback(j->rebuild) && !rebuild_has_stopped(j->rebuild))

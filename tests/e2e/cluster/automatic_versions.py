@@ -49,6 +49,18 @@ class Files(Case):
             self.assertEqual(node.get("/v1/jobs/shop/versions").json["runs"], version)
             self.expect()
 
+    def test_a_switch_refuses_a_file_that_a_rollback_has_overridden(self):
+        self.start(jobs={"shop.lua": self.shop.code(self.tag)})
+        self.feed(30)
+        self.expect()
+        for node in self.servers:
+            node.file("shop.lua", Shop(least=30).code(self.tag))
+        node = self.cluster.followers()[0]
+        leat("reload", "shop", "--data", node.data)
+        self.roll_back(Shop())
+        self.assertIn("`leat reload shop`", leat("switch", "shop", "--data", node.data, code=1).err)
+        self.expect()
+
     def test_an_edit_on_one_node_is_deployed_and_the_others_revert_nothing(self):
         self.start(jobs={"shop.lua": self.shop.code(self.tag)})
         self.feed(30)

@@ -163,6 +163,35 @@ class Commands(Case):
         self.feed()
         self.expect()
 
+    def test_a_switch_that_answers_a_question_reports_the_takeover(self):
+        self.start()
+        self.begin()
+        self.deploy(extra=FAILING, code=4)
+        self.assertIn("is ready and waits", self.command("switch", "shop", code=4))
+        said = self.command("switch", "shop", "--accept")
+        self.assertRegex(said, r"has taken over .*\n  accepted: .*\[switch-newly-parked\]")
+        self.assertNotIn("waits", said)
+
+    def test_a_recomputation_of_the_same_code_says_that_a_rollback_skips_it(self):
+        self.start()
+        self.begin()
+        self.assertNotIn("leat rollback", self.deploy(least=30))
+        self.assertIn("`leat rollback` does not undo this", self.deploy("--recompute"))
+        self.assertEqual(self.versions()["revision"], 2)
+        self.roll_back(Shop())
+        self.expect()
+
+    def test_a_new_edition_is_no_change_of_the_setting_errors(self):
+        code = self.shop.code(self.tag)
+        self.start(file=code.replace("edition = 5", "edition = 4, version = 1"))
+        self.feed()
+        self.expect()
+        limited = code.replace("edition = 5", "edition = 5, errors = { limit = 5 }")
+        self.assertIn("job errors", self.command("plan", self.one.file("sent.lua", limited)))
+        said = self.deploy()
+        self.assertIn("job edition", said)
+        self.assertNotIn("job errors", said)
+
     def test_new_code_that_fails_on_old_records_is_a_question(self):
         self.start()
         self.begin()
@@ -447,7 +476,7 @@ class Files(Case):
         self.one.file("shop.lua", "job 'shop' {")
         self.command("switch", "shop", code=1)
         self.edit_file(least=30)
-        self.assertIn("the old code keeps running", self.command("reload", "shop", code=1))
+        self.assertIn("the job keeps its old code", self.command("reload", "shop", code=1))
         self.until("the status says so", lambda: "abandoned" in self.problems())
         self.assertIn("deployed", self.command("switch", "shop"))
         self.expect()
@@ -467,6 +496,38 @@ class Files(Case):
         self.command("switch", "shop")
         self.assertEqual(self.versions()["runs"], 8)
         self.expect()
+
+    def test_a_switch_refuses_a_file_that_a_command_has_overridden(self):
+        self.begin_with_file()
+        self.edit_file(least=30)
+        self.deploy()
+        self.command("switch", "shop")
+        self.roll_back(Shop())
+        self.assertIn("`leat reload shop`", self.command("switch", "shop", code=1))
+        self.expect()
+        self.command("reload", "shop")
+        self.shop = Shop(least=30)
+        self.command("switch", "shop")
+        self.expect()
+
+    def test_a_switch_beside_an_overridden_file_is_only_for_a_build(self):
+        self.shop = Shop(extra=FINAL % 2)
+        self.begin_with_file()
+        self.deploy(extra=FINAL % 5, code=4)
+        self.one.file("shop.lua", "job 'shop' {")
+        self.assertIn("abandoned", self.roll_back(self.shop))
+        self.assertIn("shop.lua:1", self.command("switch", "shop", code=1))
+        self.edit_file()
+        self.deploy(extra=FINAL % 5, code=4)
+        self.assertIn("has taken over", self.command("switch", "shop", "--accept"))
+
+    def test_a_switch_rolls_forward_to_the_version_in_the_file(self):
+        self.begin_with_file()
+        self.one.file("shop.lua", self.shop.code(self.tag).replace(
+            "edition = 5", "edition = 5, version = 7"))
+        for command, version in ("switch", 7), ("rollback", 1), ("switch", 7):
+            self.command(command, "shop")
+            self.assertEqual(self.versions()["runs"], version)
 
     def test_a_rollback_outlasts_the_file(self):
         self.begin_with_file()
