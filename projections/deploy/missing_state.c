@@ -42,8 +42,8 @@
     "o.next > 0 AND o.topic_id <> n.topic_id AND zeroblob(16) NOT IN (o.topic_id, n.topic_id)"
 // SQL that tests whether a user made the job resume the topic o.topic after records were lost.
 #define WAS_RESUMED(file)                                                                          \
-    "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE what = 'resume' AND r.topic = o.topic"   \
-    " AND result IS NOT '" RULING_NO_EFFECT "')"
+    "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE r.topic = o.topic"                       \
+    " AND " RULING_MAY_SKIP_SQL ")"
 // SQL aggregates over the offsets rows `o` of a topic, for the records that a version has missed.
 #define DELETED(file) "iif(" IS_MIGRATED(file) ", 0, sum(" OR_ZERO(file, BEGAN) "))"
 #define HAS_PASSED(file) "coalesce(" NUMBER_SQL(file, PASSED_OVER, "NULL") ", 0) > 0"

@@ -4,6 +4,7 @@
 #include "projections/state/state_rows.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/restore/divergence.h"
 #include "runtime/engine/state_blocks.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/record/json_put.h"
@@ -386,10 +387,9 @@ struct record_trace report_record(struct report *r, const char *topic, int32_t p
     t.gaps =
         select_int(r,
                    "SELECT 1 WHERE " NUMBER_SQL(
-                       "main", PASSED_OVER,
-                       "NULL") " > 0 UNION"
-                               " SELECT 1 FROM _leat_rulings WHERE topic = :a AND what = 'resume'"
-                               " AND result IS NOT '" RULING_NO_EFFECT "'",
+                       "main", PASSED_OVER, "NULL") " > 0 UNION"
+                                                    " SELECT 1 FROM _leat_rulings WHERE topic = :a"
+                                                    " AND " RULING_MAY_SKIP_SQL,
                    with, 0);
     t.changed = select_int(r, "SELECT 1 FROM _leat_upgrades WHERE what = 'operator'", with, 0);
     find_parked(r, with, &t);

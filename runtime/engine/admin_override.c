@@ -234,7 +234,8 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
         next = resume_offset(log->ops->past_damage(log, next), &was, &b);
     if (holds && same_id && next == was.next && truncated_at(log, &was, next) == next)
         return 0;
-    describe_resume(&p->result, &was, &b, next);
+    if (was.next >= 0 || next > 0) // otherwise see RULING_NEW_PARTITIONS
+        describe_resume(&p->result, &was, &b, next);
     if (was.next > 0 && p->stored_offsets.n > 0 &&
         (!holds || was.next > b.stable || truncated_at(log, &was, was.next) < was.next)) {
         if (same_id && !p->is_replaced)
@@ -263,6 +264,7 @@ static int write_offsets(void *arg, struct store *s, struct store_commit *commit
                          .reason = BYTES_LIT("on_gap = \"skip\""),
                          .from = RULING_FROM_HERE};
     int64_t n_skipped = 0, id = p->ruling != NULL ? p->ruling->id : 0;
+    const char *harmless = p->n > 0 ? RULING_NEW_PARTITIONS : RULING_NO_EFFECT;
     int rc = 0;
 
     commit->offsets = p->is;
@@ -274,7 +276,7 @@ static int write_offsets(void *arg, struct store *s, struct store_commit *commit
     for (int32_t k = 0; k < p->topic.n_partitions && rc == 0; k++)
         rc = compaction_gaps_write(&p->compacted[k], s, e);
     if (rc == 0)
-        rc = s->ops->ruling_done(s, id, p->result.n ? buf_cstr(&p->result) : RULING_NO_EFFECT, e);
+        rc = s->ops->ruling_done(s, id, p->result.n ? buf_cstr(&p->result) : harmless, e);
     if (rc == 0 && p->is_replaced)
         rc = s->ops->number_put(s, NUMBER(REPLACED, p->stored_offsets.topic), 1, e);
     if (rc == 0)

@@ -121,12 +121,13 @@ struct source_progress {
     bool same_time; // both versions see the same newest event time
     int64_t w;      // the watermark that the shadow's settings give at the primary's clock
     int64_t most;   // what they would give if the source were idle
+    int64_t least;  // the primary's lowest watermark, or INT64_MAX if it has none of the partitions
 };
 
 static struct source_progress progress_of(const struct inputs *in, int source)
 {
     const struct input_source *s = &in->sources[source];
-    struct source_progress b = {.arrived = true, .idle = s->plan->idle_ms >= 0};
+    struct source_progress b = {.arrived = true, .idle = s->plan->idle_ms >= 0, .least = INT64_MAX};
     int64_t ours = INT64_MIN, theirs = INT64_MIN;
     struct watermark with_clock = s->wm;
 
@@ -139,6 +140,8 @@ static struct source_progress progress_of(const struct inputs *in, int source)
         ours = max_i64(ours, s->wm.parts[p->slot].newest);
         if (o != NULL && o->last_time > theirs)
             theirs = o->last_time;
+        if (o != NULL)
+            b.least = min_i64(b.least, o->watermark);
     }
     b.same_time = ours == theirs;
     with_clock.idle_ms = s->plan->idle_ms;
@@ -168,6 +171,8 @@ static bool align(const struct inputs *in, const struct input_part *p,
 
     w->idle = in->sources[p->source].plan->idle_ms >= 0 && has_arrived(p) && (o == NULL || o->idle);
     w->ceiling = o != NULL && publishes ? o->watermark : INT64_MAX;
+    if (o == NULL && publishes && b->least != INT64_MAX) // a new partition reopens no window
+        w->w = max_i64(w->w, b->least);
     if (o != NULL && b->arrived && b->same_time) {
         if (o->read_at != WATERMARK_NONE && o->read_at < w->read_at)
             w->read_at = o->read_at;

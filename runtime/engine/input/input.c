@@ -336,11 +336,15 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         // A remote log checks its end by itself, and asks more than once.
         return p->log->ops->remote == NULL ? check_end(in, p, stable, e) : 0;
     }
+    // A new version replays only what this one has read, so a recompute alone changes no order.
     if (known && in->keyed && !in->may_grow)
-        return ask(in, s->topic, p->partition,
-                   "the partition is new, so a key's records may be in two partitions and be read "
-                   "out of order",
-                   e);
+        return err_set_tagged(
+            e, LEAT_ESTOPPED, ERR_TAG_INPUT_LOST,
+            "input %s/%d: the partition is new, so a key's records may be read out of order, or "
+            "be late. `leat inputs resume %s %s --reason ...` continues and keeps the job's "
+            "results. To read all partitions from the start, resume first, let the job catch up, "
+            "and %s",
+            s->topic, p->partition, in->plan->job, s->topic, recompute_advice(in->plan));
     if (in->primary != NULL) { // in shadow mode, "latest" is the offset of the primary
         int64_t limit =
             shadow_limit(in->primary, s->topic, &in->sources[p->source].topic, p->partition);

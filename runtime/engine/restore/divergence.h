@@ -25,6 +25,13 @@ enum divergence {               // these values are stored
     DIVERGED_REPLACED = 512,    // an input has lost records that the job or an earlier version read
 };
 
+// The stored result of a `resume` that has only added partitions, and so has skipped no record.
+#define RULING_NEW_PARTITIONS "each new partition is read from its start"
+// SQL that tests whether a row of _leat_rulings is a `resume` that may have left out records.
+#define RULING_MAY_SKIP_SQL                                                                        \
+    "what = 'resume' AND result IS NOT '" RULING_NO_EFFECT "'"                                     \
+    " AND result IS NOT '" RULING_NEW_PARTITIONS "'"
+
 // Tests whether it matters to state, tables or sinks between which records the deadlines fire.
 bool divergence_by_deadlines_is_possible(const struct plan *p);
 // Returns a node whose kept results depend on the order between the source's partitions, and those

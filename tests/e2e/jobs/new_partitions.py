@@ -31,6 +31,7 @@ class NewPartition(unittest.TestCase):
         self.server = Server("-t", "in=1", "-t", "out=1", "-t", "copies=1")
         self.server.args += [self.server.file(f"{job}.lua", f'job "{job}" {{ edition = 5 }} {body}')
                              for job, body in JOBS.items()]
+        self.counts = self.server.args[-len(JOBS)]
         self.enterContext(self.server)
         self.data = ("--data", self.server.data)
         self.produce(0, 0, 0, 5)
@@ -48,6 +49,26 @@ class NewPartition(unittest.TestCase):
         subprocess.run([binary(), *GROW, *self.data], stdin=theirs, stderr=theirs, check=False,
                        stdout=subprocess.DEVNULL, start_new_session=True, timeout=120)
         return int(self.server.get("/v1/topics/in").json["partitions"])
+
+    def stop_with_a_late_record(self) -> str:
+        """Returns the reason in the job's status."""
+        leat(*GROW, *self.data)
+        self.produce(1, 0)
+        return str(self.server.wait_job("counts", lambda j: j["state"] == "stopped")["why"])
+
+    def resume(self, *args: str) -> None:
+        leat("inputs", "resume", "counts", "in", "--reason", "grown", *args, *self.data)
+        self.server.wait_job("counts", lambda j: j["state"] == "running" and j["lag"] == 0)
+
+    def recompute(self, code: int = 0) -> str:
+        done = leat("deploy", self.counts, "--recompute", *self.data, code=code)
+        return str(done.out + done.err)
+
+    def assert_no_window_is_repeated(self) -> None:
+        self.produce(0, 9)
+        self.produce(1, 9)
+        until(self.server.trace, lambda: {"n": 1} in self.server.consume("out"))
+        self.assertEqual(self.server.consume("out"), [{"n": 2}, {"n": 1}])
 
     def test_a_terminal_asks_first(self) -> None:
         self.assertEqual(self.partitions_after_typing(b"n\n"), 1)
@@ -69,6 +90,24 @@ class NewPartition(unittest.TestCase):
         until(self.server.trace, lambda: len(self.server.consume("out")) > 1)
         self.assertEqual(self.server.consume("out"), [{"n": 2}, {"n": 2}])
         self.server.wait_job("counts", lambda j: j["late"] == 1)
+
+    def test_the_advised_recompute_includes_a_late_record_and_finds_no_loss(self) -> None:
+        self.assertRegex(self.stop_with_a_late_record(), "resume first.* --recompute`")
+        self.resume()
+        self.server.wait_job("counts", lambda j: j["late"] == 1)
+        self.recompute()
+        self.assertEqual(self.server.settled("counts")["late"], 0)
+        self.assert_no_window_is_repeated()
+
+    def test_a_resume_that_skips_records_of_the_new_partition_is_a_loss(self) -> None:
+        self.stop_with_a_late_record()
+        self.resume("--from", "latest")
+        self.assertIn("[switch-replay-incomplete]", self.recompute(code=4))
+
+    def test_a_recompute_of_the_stopped_job_keeps_windows_closed(self) -> None:
+        self.stop_with_a_late_record()
+        self.recompute()
+        self.assert_no_window_is_repeated()
 
 
 if __name__ == "__main__":
