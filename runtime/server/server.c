@@ -134,6 +134,7 @@ static void run_errands(struct server *s)
         struct errand *errand = container_of(l, struct errand, link);
         pthread_mutex_unlock(&s->calls_lock);
         errand->rc = errand->f(s, errand->arg, errand->e);
+        job_roster_tick(s); // the caller's next request finds a job that has come or gone
         pthread_mutex_lock(&s->calls_lock);
         errand->done = true;
         pthread_cond_broadcast(&s->call_done);
@@ -702,7 +703,6 @@ void server_tick(struct server *s)
         deploy_tick(s, i);
     deploy_name_jobs(s);
     run_errands(s);
-    job_roster_tick(s);
     http_logins_poll(&s->logins);
     server_peers_tick(s);
     for (size_t i = 0; i < s->n_parts; i++)
