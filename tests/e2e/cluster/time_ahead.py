@@ -134,6 +134,11 @@ class Case(unittest.TestCase):
         self.leat("time", "set-back", self.job, "--reason", "the clock was\nwrong", "--accept",
                   *args)
 
+    def put_clock_ahead(self):
+        """A step reads the clock before its records. The job answers only between two steps."""
+        self.fast.touch()
+        self.preview()
+
     def run_ahead(self):
         """Leaves two short deadlines and a long one after the job's time."""
         self.open("before", 1)
@@ -232,11 +237,12 @@ class OneServer(Case):
 
     def test_a_deadline_before_the_newest_misdated_record_moves_too(self):
         self.single(*TOPICS, "--topic", "in=1", code=READER % "1h")
-        self.fast.touch()
+        self.put_clock_ahead()
         future = now_ms() + 8 * DAY_MS
         self.server.produce("in", {"id": "a", "at": future + 1_800_000},
                             {"id": "b", "at": future + 2_400_000})
-        self.server.wait_job("carts", lambda job: job["records_in"] == 2)
+        job = self.server.wait_job("carts", lambda job: job["records_in"] == 2)
+        self.assertEqual(job["parked"], 0)
         self.fast.unlink()
         self.set_back("--move", "1h")
         self.until("both fire", lambda: len(self.server.consume("expired")) == 2)
@@ -244,7 +250,7 @@ class OneServer(Case):
     def test_a_deadline_that_may_be_correct_does_not_fire_at_once_unasked(self):
         code = (READER % "1h").replace("+ 1000", '+ dur "6d"')
         self.single(*TOPICS, "--topic", "in=1", code=code)
-        self.fast.touch()
+        self.put_clock_ahead()
         self.server.produce("in", {"id": "misdated", "at": now_ms() + 8 * DAY_MS})
         self.server.wait_job("carts", lambda job: job["records_in"] == 1)
         self.server.terminate()
