@@ -169,15 +169,7 @@ void shard_queries_merge(struct http_call *c, const char *job, const struct quer
 
 static int count_shards(struct http_call *c, const char *job)
 {
-    struct hosted_job **jobs;
-    size_t n = server_jobs_lock(api_server(c), &jobs);
-    int count = 1;
-
-    for (size_t i = 0; i < n && count == 1; i++)
-        if (jobs[i]->plan != NULL && strcmp(jobs[i]->plan->job, job) == 0)
-            count = jobs[i]->plan->shard.count;
-    server_jobs_unlock(api_server(c));
-    return count;
+    return server_count_shards(api_server(c), job);
 }
 
 static void *install_hooks(struct server *s)

@@ -177,6 +177,18 @@ class Remote(FailoverCase):
     def test_an_external_cluster(self):
         self.live_without_a_file(self.local("--kafka", self.kafka.address, "--prefix", self.tag))
 
+    def test_a_retired_job_with_shards_in_two_processes_is_deployed_again(self):
+        jobs = {"sums.lua": self.code(settings="edition = 4", more=MARK % 1)}
+        both = [self.group.start("--shards", "sums=2", jobs=jobs) for _ in range(2)]
+        self.until("each process owns a shard",
+                   lambda: all(p.owns("sums", 0) or p.owns("sums", 1) for p in both))
+        for mark, process in enumerate(both, 2):
+            self.command(process, "retire", "sums")
+            for each in both:
+                self.expect_mark(each, None)
+            self.deploy(process, mark)
+            self.until("both shards run it", lambda m=mark: all(marks(p) == [m, m] for p in both))
+
     def test_replication(self):
         self.live_without_a_file(self.group.add(jobs={}))
         second = self.group.start(jobs={})
