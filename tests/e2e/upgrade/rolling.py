@@ -294,6 +294,8 @@ class PreviousRelease(Hosting):
         self.load.start()
         self.continues()
         self.has_level(PREVIOUS_LEVEL)
+        # While it forms a cluster, the previous release may log an error that the level is too low.
+        earlier = [len(Path(process.trace_path).read_text()) for process in self.processes]
 
         first = self.processes[0]
         self.restart(first, new)
@@ -329,8 +331,8 @@ class PreviousRelease(Hosting):
         for topic in "events", "copies":
             self.until(f"{topic} has each record once", lambda topic=topic: [
                 record["i"] for record in self.broker().consume(topic)] == list(range(n)))
-        for process in self.processes:
-            self.assertNotRegex(Path(process.trace_path).read_text(),
+        for process, start in zip(self.processes, earlier, strict=True):
+            self.assertNotRegex(Path(process.trace_path).read_text()[start:],
                                 r"error.*(stopped|not running)")
         print(f"{n} acknowledged records are counted and published once")
         install(first, old)
