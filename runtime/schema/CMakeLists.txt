@@ -5,13 +5,14 @@ find_program(LEAT_CXX NAMES $ENV{CXX} g++ c++ clang++)
 find_file(PROTOBUF_PARSER_HEADER google/protobuf/compiler/parser.h HINTS ${PROTOBUF_INCLUDE_DIRS})
 if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
     set(module ${CMAKE_CURRENT_BINARY_DIR}/pb_parser_module.so)
-    # A library outside the system's directories must also be found at run time.
+    # A library outside the system's directories must also be found at run time. With the new tags,
+    # which are not every linker's default, LD_LIBRARY_PATH comes first.
     set(run_paths ${PROTOBUF_LDFLAGS})
     list(FILTER run_paths INCLUDE REGEX "^-L")
     foreach(directory IN LISTS CMAKE_C_IMPLICIT_LINK_DIRECTORIES)
         list(REMOVE_ITEM run_paths -L${directory})
     endforeach()
-    list(TRANSFORM run_paths REPLACE "^-L" -Wl,-rpath,)
+    list(TRANSFORM run_paths REPLACE "^-L" -Wl,--enable-new-dtags,-rpath,)
     # <iostream> refers to a marker that only a new libstdc++ has. The module uses no streams, and
     # must load with the library of the oldest supported system.
     set(no_streams -Wl,--defsym=_ZSt21ios_base_library_initv=0)
