@@ -311,6 +311,7 @@ class Tables(TableCase):
         self.follow_advice("no unique index")
         self.send(put(1))
         self.expect("select id from t", 1)
+        until("the advice is gone", lambda: self.server.sink("j")["state"] != "needs-operator")
         self.db.sql("drop index t_id_idx")
         self.send(put(2))
         self.follow_advice("no unique index")
