@@ -132,13 +132,11 @@ class OutdatedMajority(Case):
 
     def test_control_without_a_history_nothing_is_noticed(self):
         self.begin(LEAT_FAIL="raft_snapshot_often,raft_no_history")
-        for _ in range(40):
-            self.create()
-        self.kill_all()  # a running leader may remember that it has compared that very commit
-        self.cluster.start()
-        self.cluster.settle()
-        self.cluster.until("no problem is reported",
-                           lambda: not self.stopped.get("/v1/status").json["problems"])
+        self.serve_without_the_current_node(40)
+        self.cluster.until("an acknowledged record is lost",
+                           lambda: b"other" in (copy := stored(self.current, self.old_topic) or b"")
+                           and b"second" not in copy)
+        self.assertNotIn("Neither follows the other", self.current.trace())
 
 
 if __name__ == "__main__":
