@@ -407,6 +407,10 @@ def remove_job(m: Machine, match: re.Match):
     shutil.rmtree(m.data / match["path"], ignore_errors=True)
 
 
+def remove_file(m: Machine, match: re.Match):
+    (m.data / match["path"]).unlink(missing_ok=True)
+
+
 # The sentences that the operator understands. Each action is done on the stopped server.
 ADVICE = [
     (
@@ -415,4 +419,5 @@ ADVICE = [
     ),
     (r"(remove|delete|move) \S*?(?P<path>jobs/[\w/]+)", remove_job),
     (r"(?P<path>jobs/[\w/]+)/base is damaged; remove its directory", remove_job),
+    (r"(?P<path>jobs/[\w/]+/submitted) is damaged[^:]*: remove it", remove_file),
 ]
