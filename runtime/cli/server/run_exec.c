@@ -85,9 +85,14 @@ static int start_server(struct supervisor *s, int (*serve)(struct args *a), stru
         return rc;
     setpgid(0, 0);
     unsetenv("NOTIFY_SOCKET");
+    int log = open(s->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (log < 0) {
+        perror(s->log);
+        _exit(EXIT_FAILED);
+    }
     if (!args_has(s->args, "--verbose"))
-        dup2(open(s->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600), STDERR_FILENO);
-    dup2(open(s->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600), STDOUT_FILENO);
+        dup2(log, STDERR_FILENO);
+    dup2(log, STDOUT_FILENO);
     rc = serve(s->args);
     fflush(NULL);
     _exit(rc);
