@@ -262,7 +262,9 @@ class Requests(unittest.TestCase):
         for point in ("backfill_page_read", "backfill_page_committed"):
             self.leat("outbox", "pause", "j")
             self.server.env["LEAT_FAIL"] = f"{SMALL},{point}=kill@2"
-            self.server.start()
+            self.server.launch()  # the kill can precede the end of the start
+            until("it is ready or killed", lambda: self.server.process.poll() is not None
+                  or Path(self.server.folder, "ready").exists())
             leat("outbox", "resume", "j", "--data", self.server.data, code=None)
             until("the server is killed", lambda: self.server.process.poll() is not None)
         self.leat("outbox", "resume", "j")  # the kill can precede the last resume
