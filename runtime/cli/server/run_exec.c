@@ -87,7 +87,8 @@ static int start_server(struct supervisor *s, int (*serve)(struct args *a), stru
     unsetenv("NOTIFY_SOCKET");
     int log = open(s->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log < 0) {
-        perror(s->log);
+        fprintf(stderr, "leat run: cannot create the server's log %s: %s; check TMPDIR\n", s->log,
+                strerror(errno));
         _exit(EXIT_FAILED);
     }
     if (!args_has(s->args, "--verbose"))
