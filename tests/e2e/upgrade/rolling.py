@@ -16,6 +16,7 @@ null. Their :changes() emit nothing, and their mirrors are copied again.
 Since 0.3.0, a restarted node leads only after comparing its records with another in-sync node's.
 """
 import os
+import re
 import sqlite3
 import sys
 import unittest
@@ -332,8 +333,9 @@ class PreviousRelease(Hosting):
             self.until(f"{topic} has each record once", lambda topic=topic: [
                 record["i"] for record in self.broker().consume(topic)] == list(range(n)))
         for process, start in zip(self.processes, earlier, strict=True):
-            self.assertNotRegex(Path(process.trace_path).read_text()[start:],
-                                r"error.*(stopped|not running)")
+            log = Path(process.trace_path).read_text()
+            forming = re.sub(r"error .*need feature level 2, but level 1 .*", "", log[:start])
+            self.assertNotRegex(forming + log[start:], r"error.*(stopped|not running)")
         print(f"{n} acknowledged records are counted and published once")
         install(first, old)
         first.file("j.lua", DECLARED)
