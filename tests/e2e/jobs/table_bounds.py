@@ -312,6 +312,8 @@ from("a", o) :by "k" :join(from("b", o) :by "k", { within = { "0s", "1h" }, as =
 
 
 class Spool(Case):
+    # The output is read after more days than a topic keeps its records by default.
+    settings = "return { topics = { o = { partitions = 1, retention = 'forever' } } }"
     pg: Postgres
 
     @classmethod
@@ -380,7 +382,8 @@ rows :where "k > -{n}" :into(table "t" "k integer primary key") {more}"""
         self.pass_days(8)
         self.app.sql("insert into t values (5)")
         until(self.server.trace, lambda: self.count("lanes where trimmed = 7", "postgres.db"))
-        self.assertNotIn("", self.server.leat("consume", "o").out.splitlines())
+        published = self.server.leat("consume", "o").out.splitlines()
+        self.assertEqual([json.loads(value)["k"] for value in published], [1, 2, 3, 4, 5])
         self.switch(self.job(1, more % "true"), "--accept")
         until(self.server.trace, lambda: "" in self.server.leat("consume", "o").out.splitlines())
 
