@@ -27,7 +27,7 @@ size_t fanout_legs(struct http_call *c, struct scatter_leg **out)
 
     qsort(names, n_jobs, sizeof *names, string_sort_cmp);
     for (size_t i = 0; i < n_jobs; i++) {
-        counts[i] = job != NULL ? c->n_shards : shard_route_count(c, names[i]);
+        counts[i] = job != NULL ? c->n_shards : shard_route_count(c, names[i], false);
         is_local = is_local && counts[i] == 1 && is_here(c, names[i], 0);
         n += (size_t)counts[i];
     }

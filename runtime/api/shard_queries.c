@@ -167,9 +167,9 @@ void shard_queries_merge(struct http_call *c, const char *job, const struct quer
     http_scatter(c, &x->scatter);
 }
 
-static int count_shards(struct http_call *c, const char *job)
+static int count_shards(struct http_call *c, const char *job, bool with_retired)
 {
-    return server_count_shards(api_server(c), job);
+    return server_count_shards(api_server(c), job, with_retired);
 }
 
 static void *install_hooks(struct server *s)

@@ -11,9 +11,9 @@ void http_set_shard_hooks(struct http_server *s, const struct http_shard_hooks *
     s->shard_hooks = hooks;
 }
 
-int shard_route_count(struct http_call *c, const char *job)
+int shard_route_count(struct http_call *c, const char *job, bool with_retired)
 {
-    return c->server->shard_hooks != NULL ? c->server->shard_hooks->count(c, job) : 1;
+    return c->server->shard_hooks != NULL ? c->server->shard_hooks->count(c, job, with_retired) : 1;
 }
 
 // Sets c->shard from the text of ?shard=, or to HTTP_ALL_SHARDS if there is none.
@@ -39,9 +39,11 @@ bool shard_route_request(struct http_call *c)
 {
     const char *job = route_names_job(c->route) ? http_text(c, "job") : NULL;
     struct bytes shard = route_takes_shard(c->route) ? call_find_arg(c, "shard") : BYTES_NULL;
+    // A retired job responds like one without shards, but a deployment must reach the others too.
+    bool names_other_shard = !bytes_is_null(shard) && !bytes_eq_str(shard, "0");
 
     c->shard = 0;
-    c->n_shards = job != NULL ? shard_route_count(c, job) : 1;
+    c->n_shards = job != NULL ? shard_route_count(c, job, names_other_shard) : 1;
     c->partial = route_has_field(c->route, "partial") && http_bool(c, "partial");
     if (job == NULL && !bytes_is_null(shard)) {
         http_answer_problem(&c->answer, 400, "parameter", "the parameter shard needs a job");

@@ -14,7 +14,7 @@
 // What the application contributes to requests over shards.
 struct http_shard_hooks {
     // Returns the number of shards of a job: 1 if it has none, or is not known.
-    int (*count)(struct http_call *c, const char *job);
+    int (*count)(struct http_call *c, const char *job, bool with_retired);
     // Runs a query with `merge` in all shards of the job, and responds.
     void (*merge)(struct http_call *c, const char *job, const struct query_request *q);
 };
@@ -22,7 +22,7 @@ struct http_shard_hooks {
 // Lets the server know about shards. Call it before http_start; `hooks` must outlive the server.
 void http_set_shard_hooks(struct http_server *s, const struct http_shard_hooks *hooks);
 // Returns the result of the hook `count`. It may block, so it is for workers.
-int shard_route_count(struct http_call *c, const char *job);
+int shard_route_count(struct http_call *c, const char *job, bool with_retired);
 
 // These set c->shard, c->n_shards and c->partial, or respond with an error and return false.
 

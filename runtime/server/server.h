@@ -170,8 +170,8 @@ struct hosted_job *server_job(struct server *s, const char *name);
 // Like server_job, for one shard of the job. server_job gives shard 0, and plan->shard.count says
 // how many there are.
 struct hosted_job *server_shard(struct server *s, const char *name, int shard);
-// Returns the number of a job's shards, also while it is retired. An unknown job has 1.
-int server_count_shards(struct server *s, const char *name);
+// Returns the number of a job's shards. It is 1 if the job is unknown, or retired and left out.
+int server_count_shards(struct server *s, const char *name, bool with_retired);
 
 // Runs `f` in the next server_tick and returns its result. LEAT_ECLOSED: the server is stopping.
 int server_on_main(struct server *s, int (*f)(struct server *s, void *arg, struct err *e),

@@ -331,12 +331,12 @@ struct hosted_job *server_job(struct server *s, const char *name)
     return server_shard(s, name, 0);
 }
 
-int server_count_shards(struct server *s, const char *name)
+int server_count_shards(struct server *s, const char *name, bool with_retired)
 {
     int count = 1;
 
     pthread_rwlock_rdlock(&s->lock);
-    for (size_t i = 0; i < s->n_jobs && count == 1; i++)
+    for (size_t i = 0; i < s->n_jobs - (with_retired ? 0 : s->n_hidden) && count == 1; i++)
         if (s->jobs[i]->plan != NULL && strcmp(s->jobs[i]->plan->job, name) == 0)
             count = s->jobs[i]->plan->shard.count;
     pthread_rwlock_unlock(&s->lock);

@@ -177,6 +177,17 @@ class Remote(FailoverCase):
     def test_an_external_cluster(self):
         self.live_without_a_file(self.local("--kafka", self.kafka.address, "--prefix", self.tag))
 
+    def test_a_retired_job_responds_like_one_without_shards(self):
+        server = self.local("--shards", "sums=2").start()
+        self.deploy(server, 1)
+        self.command(server, "retire", "sums")
+        self.expect_mark(server, None)
+        for path in "/v1/jobs/sums", "/v1/outbox?job=sums", "/v1/parked?job=sums&shard=0":
+            self.assertEqual(server.get(path).status, 200, path)
+        file = server.file("sent.lua", self.code(more=MARK % 2))
+        done = self.command(server, "plan", file, "--http", server.http, code=1)
+        self.assertIn("with the 2 shards that it has stored", done.err)
+
     def test_a_retired_job_with_shards_in_two_processes_is_deployed_again(self):
         jobs = {"sums.lua": self.code(settings="edition = 4", more=MARK % 1)}
         both = [self.group.start("--shards", "sums=2", jobs=jobs) for _ in range(2)]
