@@ -16,6 +16,11 @@ needs_test_build = unittest.skipIf(BUILD == "release", OTHER_BUILD)
 needs_optimised_build = unittest.skipIf(BUILD == "sanitized", OTHER_BUILD)
 
 
+def patience(seconds):
+    """A timeout of a minute or more only ends a hang, so it is longer under the sanitizers."""
+    return seconds * 5 if BUILD == "sanitized" and (seconds or 0) >= 60 else seconds
+
+
 def require_failpoints(env):
     """Skips the running case if `env` arms a failpoint or a switch, which a release lacks."""
     if BUILD == "release" and env.get("LEAT_FAIL"):

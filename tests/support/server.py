@@ -32,7 +32,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.sse_reader import Events
 from tests.support.raw_kafka import Connection
-from tests.support.runner import log, main, require_failpoints  # the scripts import main from here
+# The scripts import main from here.
+from tests.support.runner import log, main, patience, require_failpoints
 
 ROOT = Path(__file__).resolve().parents[2]
 READY_S = 60
@@ -77,7 +78,7 @@ def until(what, condition, seconds=60):
     """Returns the first true value of condition(). For the negative controls, tests/tools/run-test
     learns how long that took, and may shorten the timeout."""
     began = time.monotonic()
-    seconds = min(seconds, float(os.environ.get("LEAT_WAIT_MAX", "inf")))
+    seconds = min(patience(seconds), float(os.environ.get("LEAT_WAIT_MAX", "inf")))
     try:
         while not (value := condition()):
             if time.monotonic() - began > seconds:
@@ -110,8 +111,8 @@ def leat(*args, stdin="", code=0, cwd=None, timeout=120, env=None):
     """Runs one command; any other exit code than `code` is a failure (None: any will do)."""
     require_failpoints(env or {})
     command = [binary(), *map(str, args)]
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=timeout,
-                          cwd=cwd, env={**os.environ, **(env or {})})
+    done = subprocess.run(command, input=stdin, capture_output=True, text=True,
+                          timeout=patience(timeout), cwd=cwd, env={**os.environ, **(env or {})})
     result = Result(["leat", *command[1:]], done)
     if code is not None and result.code != code:
         raise AssertionError(f"exit code {result.code} instead of {code}: {result}")

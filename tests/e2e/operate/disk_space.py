@@ -121,6 +121,8 @@ class Pages(Case):
         for fail in "", "no_small_pages":
             self.given(NOTES, fail=fail)
             self.send(range(1000), 50)
+            self.server.terminate()  # empties the WAL, whose size depends on the number of commits
+            self.server.start().settled("a")
             rng = random.Random(1)
             with closing(self.connect()) as db:  # keeps all frames in the WAL
                 db.executescript("begin; select count(*) from notes")

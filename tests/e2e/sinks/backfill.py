@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.cluster import Cluster
 from tests.support.postgres_sink_fixture import SinkCase, SinkServer
 from tests.support.postgres_test_server import Postgres
-from tests.support.runner import size
+from tests.support.runner import needs_optimised_build, size
 from tests.support.secured_server import SecuredServer
 from tests.support.server import Server, free_port, leat, main, until
 from tests.support.webhook_receiver import Receiver, Request
@@ -424,6 +424,7 @@ class Appends(SinkCase):
         self.server.run("outbox", "backfill", "j", "bi", "--yes")
         self.expect("select count(*) from log", 180)
 
+    @needs_optimised_build
     def test_many_rows_need_little_memory(self) -> None:
         rows = size(10000, 1000000)
         self.start(TABLE, fail="")
