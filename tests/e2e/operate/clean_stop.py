@@ -19,6 +19,7 @@ query "all" { sql = "select n from counts" }
 """
 SETTINGS = 'return { broker = { ["log.retention.check.interval.ms"] = 20 } }'
 RETENTION_READS = "retention_reads_until_stop"
+WAL_IS_LEFT = "a WAL is left"
 
 
 def count_without_wal(path: Path) -> int:
@@ -54,6 +55,9 @@ class CleanStop(unittest.TestCase):
             if RETENTION_READS in fail:
                 make_retention_read(server)
             server.terminate()
+            # The rows alone would not show it, if the job has had the time for a checkpoint.
+            wals = Path(server.data, "jobs").rglob("[0-9].db-wal")
+            self.assertEqual([wal for wal in wals if wal.stat().st_size], [], WAL_IS_LEFT)
             return sum(map(count_without_wal, Path(server.data, "jobs").rglob("[0-9].db")))
 
     def test_shards(self) -> None:
@@ -66,15 +70,12 @@ class CleanStop(unittest.TestCase):
         self.assertEqual(self.rows_after_stop(fail=RETENTION_READS), 6)
 
     def test_control_retention_outlives_the_jobs(self) -> None:
-        try:
-            rows = self.rows_after_stop(fail=RETENTION_READS + ",retention_outlives_jobs")
-        except sqlite3.OperationalError:  # the table itself is only in the WAL
-            rows = 0
-        self.assertLess(rows, 6)
+        with self.assertRaisesRegex(AssertionError, WAL_IS_LEFT):
+            self.rows_after_stop(fail=RETENTION_READS + ",retention_outlives_jobs")
 
     def test_control_readers_leave_the_wal(self) -> None:
-        with self.assertRaises((AssertionError, sqlite3.OperationalError)):
-            self.assertEqual(self.rows_after_stop(fail="readers_leave_wal"), 6)
+        with self.assertRaisesRegex(AssertionError, WAL_IS_LEFT):
+            self.rows_after_stop(fail="readers_leave_wal")
 
 
 if __name__ == "__main__":
