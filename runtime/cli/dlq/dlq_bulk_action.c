@@ -12,6 +12,7 @@
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/time_limit.h"
 #include "runtime/jobs/dlq/decisions.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/json_put.h"
@@ -420,7 +421,7 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
         .overwrite = args_has(d->args, "--overwrite"),
         .render = render_scope_of(args_has(d->args, "--render"), args_has(d->args, "--behind")),
         .reason = action == DLQ_SKIP ? args_get(d->args, "--reason", "") : NULL,
-        .pace = {.timeout_ms = MIN_POSITION_WAIT_MS},
+        .pace = {.timeout_ms = time_limit_or("LEAT_RETRY_WAIT_MS", MIN_POSITION_WAIT_MS)},
         .submit = decide,
         .should_continue = should_continue};
     if (x.bulk.retry && !dlq_by_id(d))

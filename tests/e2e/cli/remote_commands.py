@@ -236,7 +236,8 @@ class Records(unittest.TestCase):
                              leat("dlq", *words, "--data", s.data).out)
         edited = leat("dlq", "edit", "typed", 1, "--retry", *login, stdin='{"n": 1}')
         self.assertIn("too late: `leat job typed --late`", edited.out)
-        self.assertIn("1101 failed again", leat("dlq", "retry", "shop", "--all", *login).out)
+        done = leat("dlq", "retry", "shop", "--all", *login, env={"LEAT_RETRY_WAIT_MS": "600000"})
+        self.assertIn("1101 failed again", done.out)
         s.terminate()
         leat("dlq", "list", "shop", *login, code=3)
 

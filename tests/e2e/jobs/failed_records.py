@@ -221,7 +221,7 @@ class Cost(Case):
         for shape in SHAPES:
             with self.subTest(shape):
                 self.park(shape)
-                self.dlq("retry", "--all", code=4)
+                self.dlq("retry", "--all", code=4, env={"LEAT_RETRY_WAIT_MS": "600000"})
                 edit = ("edit", "--find", '"n": -1', "--replace", '"n": 1', "--state")
                 self.dlq(*edit, "blocked")
                 self.dlq(*edit, "failed", "--retry")

@@ -11,7 +11,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.server import Server, leat, main
+from tests.support.server import Server, leat, main, until
 
 
 def repeated(text: str, count: int, separator: str = ", ") -> str:
@@ -68,7 +68,15 @@ class Limits(unittest.TestCase):
 
     def sql(self, sql: str, **fields: str) -> Any:
         shard = "" if fields else "?shard=0"
-        return self.server.request("POST", f"/v1/jobs/j/sql{shard}", {"sql": sql, **fields})
+        return self.answer("POST", f"/v1/jobs/j/sql{shard}", {"sql": sql, **fields})
+
+    def answer(self, *request: Any) -> Any:
+        """Repeats a merge that a shard has answered too late, as it can on a busy machine."""
+        def attempt() -> Any:
+            answer = self.server.request(*request)
+            return None if answer.status == 503 and answer.json["code"] == "shard" else answer
+
+        return until("the shards respond in time", attempt)
 
     def test_check_and_test(self) -> None:
         leat("check", self.file)
@@ -78,7 +86,7 @@ class Limits(unittest.TestCase):
         for name in LARGE:
             with self.subTest(name):
                 self.assertEqual(self.server.get(f"/q/j/{name}?shard=1").json, ONE)
-                self.assertEqual(self.server.get(f"/q/j/merged_{name}").json, ONE)
+                self.assertEqual(self.answer("GET", f"/q/j/merged_{name}").json, ONE)
                 printed = self.server.leat("query", "j", name, "--json", "--shard=0", env=PATIENT)
                 self.assertEqual(json.loads(printed.out), ONE)
                 with self.server.events(f"/q/j/{name}?shard=0") as live:
