@@ -116,6 +116,9 @@ static int observed_enter(struct run *r, int node, enum plan_port port, struct e
                                   .event = ev,
                                   .retried = t->job->suspect.flight->phase == FLIGHT_RETRY};
 
+    // What is still unwritten, such as the closing of a window, is not this event's doing.
+    if (w->eager && r->nested && flush_after(r, node, &t->failed) != 0)
+        return LEAT_ESTOPPED;
     if (w->before != NULL && w->before(w, &x, &t->failed) != 0)
         return LEAT_ESTOPPED;
     size_t delivered = r->deliveries != NULL ? r->deliveries->n : 0;

@@ -318,6 +318,27 @@ class TimeTravel(unittest.TestCase):
         self.assertEqual(len(self.why("totals", "a", "--brokers", cluster)), 3)
 
 
+class Lineage(unittest.TestCase):
+    JOB = """job "j" { edition = 4 }
+local input = from "in" { time = "at", disorder = "0s", idle = "1d" } :by "k"
+input:process { on = function(v, ctx) ctx:timer("due", ctx.time + 3000) end,
+  timer = function(_, ctx) return { k = ctx.key } end } :into(table "due" "k text primary key")
+local windows = input:window { size = "2s" } :aggregate { n = count() }
+windows:into "windows"
+windows:final() :into(table "closed" "k text primary key") """
+
+    def test_a_timer_after_the_closing_of_a_window_is_no_reason_for_its_row(self) -> None:
+        s, begin = Server("--topic", "in=1"), 1_700_000_000_000
+        s.args.append(s.file("j.lua", self.JOB))
+        self.enterContext(s)
+        s.produce("in", *({"k": k, "at": begin + ms} for k, ms in zip("abc", (0, 1, 9000))))
+        s.settled("j")
+        for offset, k in enumerate("ab"):
+            said = json.loads(leat("why", "j", "windows", begin, k, "--json", "--data", s.data).out)
+            self.assertEqual([(x.get("position"), x["effect"]) for x in said["events"]],
+                             [(f"in:0@{offset}", "created")])
+
+
 class Actions(unittest.TestCase):
     """A new version repeats several actions in one step, and runs records between them."""
     JOB = """job "j" { version = %d, edition = 4 }
