@@ -15,6 +15,7 @@ foreach(name state_migration dead_letter_scenario docs_command example_readmes s
 endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
 set(options_demo TIER optimised ENV ${on_release})
+set(options_language_reference TIER optimised sanitizers) # it reads the files of its build
 set(options_redacted_segments TIER optimised)
 set(options_replay_copies TIER optimised sanitizers) # each case needs a failpoint
 set(options_http_requests PIP webhooks)

@@ -66,6 +66,10 @@ class SinkServer(Server):
 
         return str(until(lambda: f"{state} for {text}: {self.sink(job)}\n{self.trace()}", reason))
 
+    def advised_sql(self, job: str, text: str) -> str:
+        """Returns the SQL that the sink waits for. The error of an earlier try may follow it."""
+        return self.waits(job, text).split("run: ")[1].split("; last error: ")[0]
+
     def drained(self, job: str) -> None:
         """Waits until the job has read its inputs, and has forgotten all that was written."""
         self.settled(job)

@@ -314,6 +314,7 @@ class Books(unittest.TestCase):
     @needs_optimised_build
     def test_memory_does_not_grow_with_a_transaction(self) -> None:
         rows, peaks = int(os.environ.get("LEAT_ROWS", "200000")), []
+        self.server.args += ["--memory", "128MiB"]  # or a release keeps the aggregate in memory
         self.start(SPILLS, "")
         self.await_sums(0)
         self.server.settled("books")

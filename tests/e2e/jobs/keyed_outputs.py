@@ -460,7 +460,7 @@ class Memory(Case):
         n = runner.size(100000, 1000000)
         job = 'local t = table "t" [[ user text primary key, pad text ]]\n' \
               'from "views" :into(t) t:changes() %s :to "counts"'
-        self.start(job % "")
+        self.start(job % "", "--memory", "128MiB")  # which bounds a step in a release
         self.save(1, job % "", "")
         self.leat("reload", "j")
         for first in range(0, n, 50000):

@@ -20,7 +20,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.runner import BUILD, size
+from tests.support.runner import BUILD, needs_test_build, size
 from tests.support.server import Server, leat, main, until
 
 MIB = 1 << 20
@@ -315,7 +315,7 @@ class LargeState(Case):
         self.assertGreater(self.peak, 200)
         self.assertLess(mib_of(s, "VmHWM"), self.LITTLE)
 
-    @unittest.skipIf(BUILD == "release", "needs failpoints")
+    @needs_test_build
     def test_it_survives_a_crash_between_slices_and_an_idle_server_gives_it_back(self) -> None:
         s = self.prepare(f"{self.LITTLE}MiB", self.written)
         usual = s.env["LEAT_FAIL"]
@@ -342,6 +342,7 @@ class Spilling(Case):
         until("they have spilled", lambda: max(metric(s, "leat_job_memory_bytes")) < 8 * MIB, 300)
         self.assertEqual([s.settled(name)["watermark"] for name in jobs], before)
 
+    @needs_test_build
     def test_a_backlog_takes_small_steps_until_the_timers_can_be_evicted(self) -> None:
         s = self.server("-t", "in=1", "-t", "out=1", "--memory", "256MiB")
         code = """job "j" { commit = { every = "1h" } }

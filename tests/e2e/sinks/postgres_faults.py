@@ -346,7 +346,7 @@ class Faults(SinkCase):
                                  "alter table seen alter owner drop default", "requires")]:
             self.db.sql(f"alter table seen {change}")
             self.server.send("in", {"n": len(change), "note": "x" * 100})
-            self.db.sql(self.server.waits("j", problem).split("run: ")[1])
+            self.db.sql(self.server.advised_sql("j", problem))
             self.expect(f"select length(note) from seen where n = {len(change)}", 100)
         self.server.letters("j", 0)
 

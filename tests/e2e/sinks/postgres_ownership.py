@@ -244,7 +244,7 @@ class Ownership(SinkCase):
     def test_keys_to_and_from_other_tables_are_named(self):
         self.start(CHAIN + """create role writer login; grant all on b to writer;
             grant create on schema public to writer""", "b", user="writer")
-        self.db.sql(self.server.waits("j", "c_up_fkey").split("run: ")[1])
+        self.db.sql(self.server.advised_sql("j", "c_up_fkey"))
         self.mirror({"b": {1: (1, None)}}, {"b": {}})
         self.warns("b_up_fkey (ON DELETE CASCADE) lets the writers of a change the mirror b")
 

@@ -106,7 +106,7 @@ class TableCase(SinkCase):
         self.server.run("dlq", "retry", "j", "--all", "--yes", code=None)
 
     def follow_advice(self, problem: str) -> None:
-        self.db.sql(self.server.waits("j", problem).split("run: ")[1])
+        self.db.sql(self.server.advised_sql("j", problem))
 
     def reports(self, text: str) -> None:
         until(lambda: f"{text}: {self.server.sink('j')}",

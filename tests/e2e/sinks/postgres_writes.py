@@ -178,7 +178,7 @@ class Writes(SinkCase):
         self.server.send("names", *(dict(zip("abc", key)) for key in keys))
         for problem in ("a of type citext", "b of type text with a nondeterministic",
                         "c of type character(3)", "index with a nondeterministic"):
-            self.db.sql(self.server.waits("names", problem).split("run: ")[1])
+            self.db.sql(self.server.advised_sql("names", problem))
         self.expect("select count(*) from names", len(keys))
 
     def test_another_spelling_of_a_uuid_is_parked_and_leaves_the_row_alone(self):
@@ -197,7 +197,7 @@ class Writes(SinkCase):
         self.db.sql("create table stock (id int, price numeric(10,2), owner text not null);"
                     "insert into stock values (7, 7, 'someone')")
         for problem in "of type numeric(10,2)", "no column place", "requires", "unique index":
-            self.db.sql(self.server.waits("waits", problem).split("run: ")[1])
+            self.db.sql(self.server.advised_sql("waits", problem))
         self.server.waits("waits", "leat outbox accept waits bi")
         self.assertIn("leat outbox accept waits bi", self.server.leat("status", code=None).out)
         self.expect("select id from stock", 7)

@@ -98,7 +98,11 @@ class SteadyGrid(Steady, Grid):
   { ttl = "5m after window_start" })"""
     RECENT = "where window_start >= (select max(window_start) - 60000 from minutes)"
     patches = {
-        "usage": {'from minutes"': f'from minutes {RECENT}"', 'minutes:into "minutes"': MINUTES},
+        "usage": {
+            'from minutes"': f'from minutes {RECENT}"',
+            'minutes:into "minutes"': MINUTES,
+            "version = 1": "version = 1, edition = 4",  # so that skipped records expire
+        },
         "fleet": {'"30d"': '"3d"'} | CARRY,
     }
     compacted = ("sites", "faults.by-site")
