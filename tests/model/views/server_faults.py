@@ -83,8 +83,8 @@ class Workload:
 
     def send(self, server: Server, count: int) -> None:
         writes = [next(self.writes) for _ in range(count)]
-        for write in writes:
-            self.model.apply(write)
+        # A new version retries what is parked, when a constraint may no longer reject it.
+        writes = [w if self.model.apply(w) else w | {"fail": True} for w in writes]
         self.position = server.produce("writes", *writes)
 
     def check_file(self, server: Server) -> None:

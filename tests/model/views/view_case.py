@@ -142,9 +142,10 @@ class Model:
     def columns(self, view: View) -> list[str]:
         return [row[1] for row in self.db.execute(f"pragma table_info({view.name})")]
 
-    def apply(self, write: Write) -> None:
+    def apply(self, write: Write) -> bool:
+        """Returns whether the write has succeeded."""
         if write.get("fail"):
-            return
+            return False
         self.db.execute("begin")
         try:
             if "first" in write:
@@ -164,6 +165,8 @@ class Model:
             self.db.commit()
         except sqlite3.IntegrityError:
             self.db.rollback()
+            return False
+        return True
 
     def changing_steps(self) -> int:
         """Applies all writes, and counts the steps after which the last view has other rows."""
