@@ -18,7 +18,8 @@ __all__ = ["Kafka", "java", "why_not"]
 
 # What Kafka's own start script gives to the JVM.
 JVM = ("-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
-       "-XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true -Xmx1G -Xms1G").split()
+       "-XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true -Xmx1G -Xms1G "
+       "--enable-native-access=ALL-UNNAMED").split()  # for RocksDB, or Java warns
 API_VERSIONS = b"\0\0\0\x0a\0\x12\0\0\0\0\0\1\xff\xff"
 
 
