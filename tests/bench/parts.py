@@ -4,7 +4,7 @@
 
     tests/bench/parts.py [PART...] [--before LEAT] [--list]
 
-A part takes at most 30 minutes on two cores, and needs a machine that is otherwise idle. Its output
+A part takes 10 to 35 minutes on two cores, and needs a machine that is otherwise idle. Its output
 is also written to build/bench-PART.txt. The exit code is 1 if a benchmark fails or misses a target;
 the ones after it still run.
 """
