@@ -69,7 +69,7 @@ class Bench:
         os.sync()
         (files / "secret").write_bytes(b"whsec_" + base64.b64encode(os.urandom(32)))
         (files / "job.lua").write_text(
-            f'job "hooks"\nfrom "orders" :http("crm", {{ batch = {batched} }})')
+            f'job "hooks" {{ edition = 4 }}\nfrom "orders" :http("crm", {{ batch = {batched} }})')
         with self.receiver(count, delay_ms) as (url, out):
             (files / "leat.lua").write_text(
                 f'return {{ jobs = {{ "job.lua" }}, sinks = {{ crm = {{ http = "{url}", '
