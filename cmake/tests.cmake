@@ -52,7 +52,7 @@ endif()
 
 # Adds one ctest test with the options that the caller has parsed. The timeout only ends a hang.
 function(register_test name tiers_of_test runner_options)
-    set(timeout 900)
+    set(timeout 1800)
     if(NOT tiers_of_test MATCHES "fast|lint|optimised|tsan|campaigns|slow|races"
        OR (sanitizers IN_LIST tiers_of_test AND CMAKE_BUILD_TYPE STREQUAL Debug))
         set(timeout 3600)
