@@ -17,8 +17,8 @@
 #   make docs        docs/reference, from the tables in the code
 #   make site        the manual as a static site with search, in build/site
 #   make bench       benchmarks on this machine, beside baselines and (with Java) Kafka and Flink;
-#                    PART=broker (streams, flink, nexmark, jobs, services, cluster) runs one part, of
-#                    10 to 35 minutes; with BEFORE=LEAT the jobs run beside that build too
+#                    PART=broker (streams, flink, state, nexmark, jobs, services, cluster) runs one
+#                    part, of 10 to 35 minutes; with BEFORE=LEAT the jobs run beside that build too
 #   make check-long  the checks before a release; PART=NAME runs one of its tiers in tests/tiers.txt
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
